@@ -163,9 +163,8 @@ def run(config: Config) -> None:
         with KernelFlags(tf32=config.tf32 is not False).applied():
             for block in left:
                 decode = maker.begin(block, done=left.part)
-                if (
-                    distributed.rank() % config.sequence_parallel == 0
-                ):  # a sequence-parallel group's results are equal
+                # All ranks of a sequence-parallel group have the same result, so one writes it.
+                if distributed.rank() % config.sequence_parallel == 0:
                     background.submit(partial(_write, decode, record.folder, block))
         _conclude(record, config, generator, maker)
 

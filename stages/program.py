@@ -109,7 +109,7 @@ def resume(path: Path, sets: Mapping[str, Any]) -> Start:
     settings = stored_settings(folder, current, path, request)
     run, config = decode(migrate(folder, read_config(folder), settings), path)
     kept = codec.differences(resolved(config), with_defaults(current, config))
-    # first_windows.py explains this one, where it makes a difference.
+    # first_windows_note explains this one, where it makes a difference.
     kept = [line for line in kept if not line.startswith("windows: ")]
     listed = "; ".join(line.replace(" != ", ", not ", 1) for line in kept)
     note = f"{folder}: keeps the settings it began with ({listed}); a new run=... gets the new ones"
@@ -163,10 +163,7 @@ def _config(cls: type[Any], data: dict[str, Any]) -> Any:
     named = [one.get(key) for one in sections for key in ("vae", "teacher")]
     if not (sources := [source for source in named if isinstance(source, str)]):
         return config
-    from pvvae.pretrained.vae_source import (
-        plugins_of,
-        with_peers,  # imports torch
-    )
+    from pvvae.pretrained.vae_source import plugins_of, with_peers  # imports torch
 
     if (changed := with_peers(config)) is config:
         return config

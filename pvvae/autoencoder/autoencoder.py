@@ -35,10 +35,7 @@ from pvvae.autoencoder.tiling import (
 from pvvae.errors import said_of
 from pvvae.model import PredictiveVAE
 from pvvae.pretrained.stored_facts import PredictionFacts
-from pvvae.pretrained.vae_folder import (
-    AutoencoderConfig,
-    write_folder,
-)
+from pvvae.pretrained.vae_folder import AutoencoderConfig, write_folder
 from pvvae.user_values import check_pixel_range, whole_number
 
 TILE_CELLS = 32
@@ -62,8 +59,8 @@ class Autoencoder(nn.Module):
     def __init__(self, vae: PredictiveVAE, config: AutoencoderConfig) -> None:
         """Wrap ``vae``, which ``config`` describes; see also :meth:`from_pretrained`."""
         super().__init__()
-        # Parameters go by the names that the exported file has, so the network's parts are held
-        # here, and the network itself is none of this module's.
+        # Parameters must have the names that they have in the exported file. So the network's
+        # parts are registered here, and a tuple keeps the network itself from being a submodule.
         self.backbone = vae.backbone
         # Pipelines pass far longer videos than a Transformer has learned to attend over.
         self.backbone.look_back(config.trained_frames)
@@ -104,11 +101,11 @@ class Autoencoder(nn.Module):
 
         Args:
             folder: an export, a pipeline's folder, a run, a checkpoint, a hub id, or ``box:NAME``.
-            subfolder: of it, that holds the VAE.
-            torch_dtype: of the weights; None is float32, however they are stored.
-            revision: of the hub's repository.
-            variant: of the weights, such as "fp16", where the folder has several.
-            plugins: Python files that register a backbone which is none of ours.
+            subfolder: the subfolder that holds the VAE.
+            torch_dtype: the data type of the weights; None is float32, however they are stored.
+            revision: a branch, tag or commit on the hub.
+            variant: the variant of the weights, such as "fp16", where the folder has several.
+            plugins: Python files that register a custom backbone.
 
         Raises:
             ConfigError: one line about what is missing or does not fit.
@@ -131,7 +128,7 @@ class Autoencoder(nn.Module):
             latents: folder of a run of extract_latents, whose statistics become
                 ``latents_mean`` and ``latents_std``; None keeps those that came with the encoder
                 if it has not been trained since, and otherwise leaves zeros and ones.
-            step: of the checkpoint; None means the newest.
+            step: the step of the checkpoint; None means the newest.
 
         Raises:
             ConfigError: if there is no VAE, or the latents are another encoder's.
@@ -159,7 +156,7 @@ class Autoencoder(nn.Module):
     def load_state_dict(
         self, state_dict: Mapping[str, Any], strict: bool = True, assign: bool = False
     ) -> Any:
-        """Weights by name; names that begin with ``vae.``, as they did before, are taken too."""
+        """Load weights, whose names may have the prefix ``vae.`` of earlier releases."""
         named = {name.removeprefix("vae."): tensor for name, tensor in state_dict.items()}
         return super().load_state_dict(named, strict=strict, assign=assign)
 
@@ -185,7 +182,7 @@ class Autoencoder(nn.Module):
         return_dict: bool = True,
         generator: torch.Generator | None = None,
     ) -> Decoded:
-        """Pixels through the latents' mean, or a sample of them, and back."""
+        """Encode pixels, and decode the posterior's mean or a sample from it."""
         posterior = self.encode(sample).latent_dist
         z = posterior.sample(generator) if sample_posterior else posterior.mode()
         return self.decode(z, return_dict=return_dict)
@@ -195,7 +192,7 @@ class Autoencoder(nn.Module):
 
         Args:
             x: pixels (B, 3, T, H, W) in [-1, 1].
-            return_dict: as diffusers has it; a tuple with a name comes back either way.
+            return_dict: accepted as in diffusers; the result is a named tuple either way.
 
         Raises:
             ValueError: for a shape that the network cannot take; the message names the nearest.
@@ -214,7 +211,7 @@ class Autoencoder(nn.Module):
 
         Args:
             z: latents as encoded, that is, not normalised.
-            return_dict: as diffusers has it; a tuple with a name comes back either way.
+            return_dict: accepted as in diffusers; the result is a named tuple either way.
 
         Raises:
             ValueError: for a shape that has no such latents.
@@ -300,8 +297,8 @@ class Autoencoder(nn.Module):
             frames: the observed pixels (B, 3, T, H, W) in [-1, 1].
             num_frames: length of the result, including the T observed frames. Like T, it must be
                 1 + n * ``config.scale_factor_temporal``.
-            seed: of the noise, if the pad is Gaussian; other pads need none.
-            return_dict: as diffusers has it; a tuple with a name comes back either way.
+            seed: the seed of the noise, if the pad is Gaussian; other pads need none.
+            return_dict: accepted as in diffusers; the result is a named tuple either way.
 
         Raises:
             ValueError: for a shape or length that the network cannot take, or nothing to predict.

@@ -1,4 +1,8 @@
-"""Videos of any length and size through a VAE that takes clips of 1 + n * stride frames."""
+"""Encoding, decoding and reconstructing videos of any length and size.
+
+A VAE takes clips of 1 + n * stride frames, so videos are cut into chunks and padded. A "past" is
+the state that a causal network's layers carry from one chunk to the next.
+"""
 
 import math
 import pickle
@@ -42,7 +46,7 @@ from pvvae.pretrained.stored_facts import Sizes
 from pvvae.pretrained.vae_folder import AutoencoderConfig
 from pvvae.user_values import as_uint8, whole_number
 
-# --- What each tile's layers remember from one chunk of a video to the next.
+# --- The streaming state of tiles
 
 IN_MEMORY = 2**27
 """Bytes of pasts that a CPU keeps in memory. Ours: a small network needs no file at 720p."""
@@ -122,7 +126,7 @@ def past_bytes(past: Any) -> int:
     return sum(map(past_bytes, past)) if isinstance(past, tuple | list) else 0
 
 
-# --- Videos of any length and size through a VAE that takes clips of 1 + n * stride frames.
+# --- Reconstructing a video
 
 Frames = NDArray[np.uint8]
 """(T, H, W, 3)."""
@@ -160,8 +164,8 @@ class Rebuilder:
         """Take ``frames`` = 1 + n * stride frames at a time.
 
         Args:
-            vae: on :func:`pvvae.distributed.device`.
-            frames: of a clip; a stream takes one less after its first chunk.
+            vae: the VAE, on :func:`pvvae.distributed.device`.
+            frames: the length of a clip; a stream takes one less after its first chunk.
             tiling: how pictures are cut; None leaves them whole.
             batch: how many tiles go through the network together.
             gpu_pasts: bytes of one chunk's pasts that may stay on a GPU; see ``TilePasts``.
@@ -172,7 +176,7 @@ class Rebuilder:
             check_streams(vae.backbone)
 
     def rebuild(self, video: Iterable[Frames]) -> Iterator[tuple[Frames, Frames]]:
-        """Chunks (T, H, W, 3) of a video's frames (H, W, 3), each with what became of it."""
+        """Group frames (H, W, 3) into chunks (T, H, W, 3); yield each with its reconstruction."""
         streams = is_streamed(self._vae, self._frames)
         rest, length = iter(video), self._frames
         before = after = None
@@ -332,7 +336,7 @@ def psnr_of_levels(recon: Frames, frame: Frames) -> float:
 
 
 def windows(frames: Iterable[Frames], first: int, later: int) -> Iterator[Frames]:
-    """Consecutive clips of frames (H, W, 3), ``first``, then ``later``; the last has the rest."""
+    """Group frames into a clip of ``first``, then clips of ``later``. The last may be shorter."""
     rest = iter(frames)
     length = first
     while rows := list(islice(rest, length)):
@@ -347,13 +351,13 @@ def windows(frames: Iterable[Frames], first: int, later: int) -> Iterator[Frames
 
 @torch.inference_mode()
 def through(vae: PredictiveVAE, clip: Frames, *, dropped: int = 0, seed: int = 0) -> Frames:
-    """A clip of any length and size, as ``vae`` gives it back, at its own length and size.
+    """Reconstruct a clip of any length and size, by padding it and cropping the result.
 
     Args:
-        vae: on :func:`pvvae.distributed.device`.
+        vae: the VAE, on :func:`pvvae.distributed.device`.
         clip: uint8 (T, H, W, 3).
         dropped: groups withheld from the encoder.
-        seed: of a Gaussian pad's noise.
+        seed: the seed of a Gaussian pad's noise.
     """
     frames, height, width, _ = clip.shape
     x = fill(vae, to_pixels(clip).to(distributed.device()))
@@ -407,7 +411,7 @@ def valid_length(vae: PredictiveVAE, frames: int, where: str) -> int:
         raise ConfigError(f"{where}: {error}") from None
 
 
-# --- Whole videos of any length and size to latents, in the form that a denoiser learns, and back.
+# --- Encoding a video to latents, and decoding them
 
 
 @dataclass(frozen=True)

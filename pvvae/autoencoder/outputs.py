@@ -46,13 +46,13 @@ class LatentDistribution:
 
 
 class Encoded(NamedTuple):
-    """A tuple of one, and with a name: what diffusers returns with and without return_dict."""
+    """The result of ``encode``, which serves as both diffusers' output class and its tuple."""
 
     latent_dist: LatentDistribution
 
 
 class Decoded(NamedTuple):
-    """A tuple of one, and with a name: what diffusers returns with and without return_dict."""
+    """The result of ``decode``, which serves as both diffusers' output class and its tuple."""
 
     sample: Tensor
     """Pixels (B, 3, T, H, W), about in [-1, 1]."""

@@ -1,4 +1,9 @@
-"""Encoding and decoding large frames in tiles, which are blended where they overlap."""
+"""Encoding and decoding large frames in tiles, which are blended where they overlap.
+
+The encoder's tiles are blended as latents, and the decoder's as pixels. Tiles save memory. A
+Transformer also needs them on frames that are larger than its training crops: its attention has
+never seen such distances or so many tokens, and it loses several dB.
+"""
 
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass
@@ -15,7 +20,7 @@ from pvvae.errors import ConfigError, said_of
 from pvvae.model import PredictiveVAE
 from pvvae.pretrained.stored_facts import Sizes
 
-# --- Tiled encoding and decoding of large pictures, blended where tiles overlap.
+# --- Cutting and blending
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -108,16 +113,12 @@ class Tiles:
     """The tiles of a picture of one size, in rows from the top."""
 
     def __init__(self, height: int, width: int, tiling: Tiling, *, stride: int) -> None:
-        """Lay them out.
+        """Lay out the tiles of a picture of ``height`` x ``width`` pixels.
 
-        Args:
-            height: of the picture, a multiple of ``stride``.
-            width: likewise.
-            tiling: size and overlap, multiples of ``stride``.
-            stride: pixels of a latent cell along height and width.
+        All lengths must be multiples of ``stride``, the side of a latent cell.
 
         Raises:
-            ValueError: naming what is no multiple.
+            ValueError: if the tiles' size or overlap is not such a multiple.
         """
         tiling.check_stride(stride)
         self._size = height, width
@@ -188,7 +189,7 @@ def _spans(length: int, size: int, overlap: int) -> list[slice]:
 
 
 def _near(spans: Sequence[slice], length: int, distance: int) -> Tensor:
-    """bool (length,): within ``distance`` of where a stretch begins or ends, ends of all apart."""
+    """A mask (length,) of the positions within ``distance`` of an inner edge of a span."""
     edges = {edge for span in spans for edge in (span.start, span.stop)} - {0, length}
     near = torch.zeros(length, dtype=torch.bool)
     for edge in edges:
@@ -196,8 +197,7 @@ def _near(spans: Sequence[slice], length: int, distance: int) -> Tensor:
     return near
 
 
-# --- The tiles that a Transformer needs on frames that are larger than its training crops.
-# Its attention has never met such distances or so many tokens, and it loses several dB.
+# --- Tiles of a Transformer's training size
 
 
 def trained_tiling(
@@ -253,7 +253,7 @@ def unknown_size(*, remedy: str) -> str:
     )
 
 
-# --- Encoding and decoding in tiles: the encoder's are blended as latents, the decoder's as pixels.
+# --- Encoding and decoding
 
 BATCHED_PIXELS = 256 * 256
 """A Transformer's small tiles are batched up to this area, that of the paper's training crops.

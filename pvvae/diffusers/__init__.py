@@ -1,7 +1,13 @@
-"""A trained VAE as a diffusers model, and a generator as a pipeline. Needs diffusers.
+"""This package makes a VAE a diffusers model, and a generator a pipeline. It needs diffusers.
 
-``import pvvae.diffusers`` before loading a pipeline that was saved with one of ours inside, or one
-of ours with ``AutoModel``: diffusers imports no module just because a file names it.
+Begin with ``AutoencoderPV`` in ``autoencoder_pv.py``, which extends ``Autoencoder`` from
+``pvvae.autoencoder``. ``loading.py`` loads and saves it, and ``config.py`` has the attributes that
+other projects' pipelines read. ``PVPipeline`` in ``pipeline.py`` generates videos with a
+``DenoiserPV`` (``denoiser_pv.py``), and ``call_arguments.py`` interprets its arguments. The sampler
+itself is in ``pvvae.denoiser``.
+
+Import this package before loading a pipeline that contains one of our models, or loading one with
+``AutoModel``: diffusers imports no module just because a file names it.
 """
 
 from arch.interface import import_torchvision
@@ -28,7 +34,7 @@ __all__ = ["AutoencoderPV", "DenoiserPV", "ModelMixin", "PVPipeline"]
 
 # Pipelines write down the module of a class, and look it up there when they are loaded.
 AutoencoderPV.__module__ = DenoiserPV.__module__ = __name__
-# Of a pipeline on the hub they refuse parts from modules that this does not have.
+# A pipeline from the hub may have only components whose module is in this table.
 LOADABLE_CLASSES[__name__] = {"ModelMixin": ["save_pretrained", "from_pretrained"]}
 # A config.json has no library to name: AutoModel looks in diffusers itself.
 diffusers.AutoencoderPV = AutoencoderPV

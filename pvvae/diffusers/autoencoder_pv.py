@@ -124,7 +124,7 @@ class AutoencoderPV(PipelineAttributes, PublishedModel, ConfigMixin):  # type: i
 
     @property
     def config(self) -> PipelineConfig:  # type: ignore[override]
-        """What is in ``config.json``, by key and by attribute; typed, :attr:`description`."""
+        """The entries of ``config.json``. :attr:`description` is the typed form."""
         return PipelineConfig(self._internal_dict)
 
     @property
@@ -229,14 +229,10 @@ class AutoencoderPV(PipelineAttributes, PublishedModel, ConfigMixin):  # type: i
 
 @contextmanager
 def recomputed(segments: Sequence[nn.Module], checkpoint: Callable[..., Any]) -> Iterator[None]:
-    """Let each segment's inside be computed again in the backward pass, while this is open.
+    """Wrap each segment in diffusers' ``checkpoint`` function for the duration of the context.
 
-    Others put their own ``forward`` in place of a module's too (offloading, casting), and may do so
-    at any time. So it is changed for a pass alone, and is afterwards what it was.
-
-    Args:
-        segments: of a network.
-        checkpoint: as diffusers has it, called with a function and its arguments.
+    Hooks for offloading and casting also replace a module's ``forward``, and may do so at any time.
+    It is therefore replaced for one pass only, and restored afterwards.
     """
     before = [vars(segment).get("forward") for segment in segments]
     for segment in segments:
@@ -263,16 +259,16 @@ WAN_TILES = tuple(f"tile_sample_{what}_{side}" for what in ("min", "stride") for
 def wan_tiles(
     size: int | None, overlap: int | None, wan: dict[str, float | None], *, usual: int
 ) -> tuple[int | None, int | None]:
-    """Edge and overlap of a tile, in pixels; None where neither words say.
+    """A tile's edge and overlap in pixels, from our arguments or Wan's; None if not given.
 
     Args:
-        size: in our words.
-        overlap: likewise.
-        wan: in Wan's: ``tile_sample_min_height``, ``tile_sample_stride_height``, and their widths.
-        usual: edge of a tile where no words say.
+        size: our argument ``tile_size``.
+        overlap: our argument ``overlap``.
+        wan: Wan's arguments, by the names in ``WAN_TILES``.
+        usual: the default edge of a tile.
 
     Raises:
-        ValueError: for another word, or tiles that are not square.
+        ValueError: for an unknown argument, or tiles that are not square.
     """
     given = {key: value for key, value in wan.items() if value is not None}
     edges = {

@@ -14,15 +14,12 @@ from torch import Tensor
 
 from pvvae.data.video.images import ORIENTATION, read_image
 from pvvae.data.video.video import Frames
-from pvvae.denoiser.beginnings import (
-    Beginnings,
-    media_files,
-)
+from pvvae.denoiser.beginnings import Beginnings, media_files
 from pvvae.denoiser.generator import Sampleable, class_choices, continued_label
 from pvvae.denoiser.sampling import Labels
 from pvvae.errors import ConfigError
 
-# --- The images and videos that ``PVPipeline`` continues, in every form that diffusers takes.
+# --- Images and videos to continue, in every form that diffusers takes
 
 Given = Path | Frames
 """What one video begins with: a file, or frames (T, H, W, 3)."""
@@ -135,7 +132,7 @@ def _with_info(image: Image.Image, source: Image.Image) -> Image.Image:
     return image
 
 
-# --- The arguments of a call of ``PVPipeline``, turned into one value for each video.
+# --- One value for each video
 
 
 @dataclass(frozen=True)

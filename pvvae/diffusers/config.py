@@ -14,7 +14,7 @@ from pvvae.model import Pad, PredictiveVAE
 from pvvae.pretrained.vae_folder import AutoencoderConfig, check_strides, describe
 
 KEYS = tuple(AutoencoderConfig.__dataclass_fields__)
-"""What describes one of ours; other entries are diffusers', or were registered by its user."""
+"""Our own keys of the config. Any others were added by diffusers or by the user."""
 
 
 class PipelineConfig(FrozenDict):  # type: ignore[misc]
@@ -102,8 +102,8 @@ def completed(given: Mapping[str, Any]) -> tuple[PredictiveVAE, AutoencoderConfi
     """A fresh network and its description, from what a caller knows of it.
 
     Args:
-        given: values by key of ``config.json``; what is None is taken from the network, which
-            must be there.
+        given: values by key of ``config.json``; ``backbone`` is required, and the others
+            are derived from it if they are None.
 
     Raises:
         ConfigError: naming the key that does not fit.

@@ -1,4 +1,4 @@
-"""Loading and saving as models of diffusers do, and what is said where that fails."""
+"""``from_pretrained`` and ``save_pretrained`` as in diffusers, with one-line errors."""
 
 import warnings
 from collections.abc import Iterator, Mapping, Sequence
@@ -22,7 +22,7 @@ from pvvae.pretrained.vae_folder import STAMP, hub_errors, is_other_format, read
 from pvvae.pretrained.weight_files import check_finite, fill, placing
 
 HUB = frozenset({"cache_dir", "force_download", "local_files_only", "token"})
-"""How the hub is asked."""
+"""Arguments of ``from_pretrained`` that control the download."""
 LOADING = frozenset(
     {
         "device_map",
@@ -50,11 +50,11 @@ DECLINED = frozenset(
         "use_flashpack",
     }
 )
-"""Arguments that pipelines pass on unasked; anything but "nothing" is refused."""
+"""Unsupported arguments that pipelines always pass. They must be None, False or empty."""
 
 
 SHARED_OUT = ("auto", "balanced", "balanced_low_0", "sequential")
-"""Words for which accelerate finds a device for each part."""
+"""Values of ``device_map`` with which accelerate spreads a model over several devices."""
 
 
 class CannotLoadError(ConfigError, OSError):
@@ -83,16 +83,16 @@ class PublishedModel(Autoencoder, ModelMixin):  # type: ignore[misc]
         Args:
             pretrained_model_name_or_path: anything that ``Autoencoder.from_pretrained`` takes.
             folder: deprecated name of the first argument.
-            subfolder: of it, that holds the VAE.
-            revision: of the hub's repository.
-            variant: of the weights, such as "fp16".
+            subfolder: the subfolder that holds the VAE.
+            revision: a branch, tag or commit on the hub.
+            variant: the variant of the weights, such as "fp16".
             use_safetensors: False is refused; nothing else is read.
             output_loading_info: whether to return, beside the VAE, what diffusers says of the
                 loading.
-            plugins: Python files that register a backbone which is none of ours.
+            plugins: Python files that register a custom backbone.
             arguments: as models of diffusers have them: ``torch_dtype`` or ``dtype`` (None is
                 float32), ``device_map``, ``cache_dir``, ``local_files_only``, ``token``
-                and others; and entries of ``config.json`` that are to be other than there.
+                and others; and entries of ``config.json`` to override.
 
         Raises:
             ConfigError: one line about what is missing, does not fit, or is not offered; where a
@@ -177,12 +177,12 @@ class PublishedModel(Autoencoder, ModelMixin):  # type: ignore[misc]
         """Write ``config.json`` and the weights: whole, or not at all.
 
         Args:
-            save_directory: is made if need be.
+            save_directory: the destination, which is created if necessary.
             is_main_process: False writes nothing.
             save_function: has no effect, here as in diffusers.
             safe_serialization: False is answered with a warning; pickles are not written.
-            variant: of the weights, such as "fp16"; others beside it stay.
-            max_shard_size: of a file; larger weights become several, with an index.
+            variant: the variant of the weights, such as "fp16"; others beside it stay.
+            max_shard_size: the size above which weights are split into files with an index.
             push_to_hub: whether to send them to the Hugging Face hub as well.
             folder: deprecated name of the first argument.
             hub: ``repo_id`` (the folder's name unless given), ``token``, ``private``,
@@ -218,7 +218,7 @@ def _first_argument(given: str | Path | None, folder: str | Path | None) -> str 
 
 
 def accepted(arguments: Mapping[str, Any]) -> dict[str, Any]:
-    """What is to be done with arguments of ``from_pretrained``, without those that ask nothing.
+    """The supported arguments of ``from_pretrained``. Unset ones in ``DECLINED`` are dropped.
 
     Raises:
         ConfigError: for the first that is not known, or asks for what ours cannot do.
@@ -236,14 +236,14 @@ def accepted(arguments: Mapping[str, Any]) -> dict[str, Any]:
 
 
 def hub_arguments(arguments: dict[str, Any]) -> dict[str, Any]:
-    """Take out of ``arguments`` how the hub is asked."""
+    """Remove the download's options from ``arguments``, and return those that are set."""
     hub = {key: arguments.pop(key) for key in HUB & arguments.keys()}
     return {key: value for key, value in hub.items() if value is not None}
 
 
 @contextmanager
 def file_errors(where: str | Path) -> Iterator[None]:
-    """Say in a line, after ``where`` unless it is named already, what reading files came to.
+    """Turn errors of loading into one line. Those of libraries get the prefix ``where``.
 
     Raises:
         CannotLoadError: for a mistake of the user, and what diffusers or torch raise.
@@ -286,7 +286,7 @@ def files_of(folder: Path, variant: str | None) -> list[Path]:
 
 
 def place(loading: dict[str, Any]) -> torch.device | None:
-    """Take a whole device out of ``device_map`` where accelerate is not there to do it.
+    """If accelerate is missing, remove ``device_map`` and return the single device it names.
 
     Raises:
         ConfigError: where parts are to lie on several devices, and accelerate is missing.
@@ -311,13 +311,13 @@ def place(loading: dict[str, Any]) -> torch.device | None:
 
 
 def check_complete(info: Mapping[str, Any], where: str | Path) -> None:
-    """Refuse weights that are not all of the network's and nothing else.
+    """Refuse missing or unexpected weights.
 
-    Those of other shapes have stopped the loading before.
+    Weights of the wrong shape have already raised an error in diffusers.
 
     Args:
         info: what diffusers says of the loading.
-        where: they are from.
+        where: the source of the weights, for the message.
 
     Raises:
         ConfigError: naming the first weight at fault.

@@ -172,8 +172,8 @@ class PVPipeline(DiffusionPipeline):  # type: ignore[misc]
                 a path, a PIL image, an array (T, H, W, 3) or a tensor (T, 3, H, W), of uint8 or in
                 [0, 1]. Five or more images of one size are taken as a video, with a warning.
             image, video: like ``first``, but a list of images is always a batch, or always a video.
-            num_videos: in all. If it is not the length of the lists, beginnings are taken in turn,
-                and classes are drawn from their list.
+            num_videos: the total. If it is not the length of the lists, beginnings are taken in
+                turn, and classes are drawn from their list.
             num_videos_per_prompt: consecutive videos for each item of the lists.
             seed: gives the videos of ``pvvae sample --seed``. None draws one from ``generator``, or
                 from torch's global generator.

@@ -17,7 +17,7 @@ from pvvae.run.folder import run_of
 FOLDER = "baseline"
 """Where a run keeps its baseline, in the format of an exported VAE."""
 FIT_CLIPS = 384
-"""Most clips of a fit: some 30,000 patches, and a few seconds."""
+"""Maximum number of clips in a fit, which gives about 30,000 patches and takes seconds."""
 FIT_CELLS, FIT_GROUPS = 4, 5
 """Latent cells a side and groups that a fit takes from each clip, which bounds its memory."""
 

@@ -1,4 +1,4 @@
-"""The box: the small pretrained networks that come with the package, listed in ``box.json``.
+"""Finding a model by its name, and the box: the small models that come with the package.
 
 box.json             format, which networks there are, size and SHA-256 of each file
 README.md            model card
@@ -7,7 +7,7 @@ NAME/                a denoiser: ``latte.json`` (network, latents, sampler) and 
 
 A VAE and its denoiser may share a name, and so a folder. The project has three boxes: ``models``,
 the lapped networks in ``models/lapped``, and those of the bouncing balls in ``models/toy``.
-Where a run's folder is asked for, ``box:NAME`` is network NAME of either, and
+Where a run's folder is asked for, ``box:NAME`` is network NAME of any of them, and
 ``hub:OWNER/NAME`` a model of the Hugging Face hub, ``hub:OWNER/NAME@REVISION`` one of its versions.
 """
 
@@ -38,7 +38,7 @@ if TYPE_CHECKING:  # a VAE's training locates its weights here, and needs no gen
     from pvvae.pretrained.generator_files import GeneratorFacts
 
 FORMAT = "pvvae-box-1"
-"""Changes when a box of before cannot be read any more."""
+"""This changes when older boxes can no longer be read."""
 LATTE, WEIGHTS = "latte.json", "denoiser.safetensors"
 SHIPPED = Path(__file__).parent / "models"
 """Where the project's own box lies."""
@@ -54,11 +54,11 @@ class BoxedVAE:
     """One VAE of a box."""
 
     label: str
-    """What a page calls it."""
+    """Its name in reports."""
     twin_of: str | None = None
-    """Name of the VAE that differs from it in one thing alone: that one was taught to predict."""
+    """The VAE that was trained in the same way, but with prediction."""
     role: Literal["baseline", "start"] | None = None
-    """Set for what the first VAE is only compared with: its PCA, and its weights at step 0."""
+    """Marks a control for the box's first VAE: its PCA, or its weights at step 0."""
     trained_sizes: Sizes = field(default=(), metadata={"omit_default": True})
     """Sizes of its training crops, if its own ``config.json`` is too old to have them."""
 
@@ -70,7 +70,7 @@ class BoxedLatte:
     vae: str
     """Name of the VAE whose latents it learned."""
     time_shift: Count | None = None
-    """What its training had, for the sampler to have too."""
+    """The time shift of its training, which the sampler must use too."""
     continues: bool = False
     """Whether it learned only to continue a video from its first frames (``history: 1``)."""
     history_groups: tuple[Count, ...] | None = None
@@ -81,7 +81,7 @@ class BoxedLatte:
 
 @dataclass(frozen=True, kw_only=True)
 class BoxedFile:
-    """What a file must be."""
+    """The expected size and checksum of a file."""
 
     bytes: int
     sha256: str
@@ -100,7 +100,7 @@ class Manifest:
 
 @dataclass(frozen=True, kw_only=True)
 class Box:
-    """A box whose files were found whole."""
+    """A box whose files have been verified."""
 
     folder: Path
     vaes: dict[str, BoxedVAE]
@@ -122,10 +122,7 @@ class Box:
 
 
 def open_box(folder: Path | None = None) -> Box:
-    """A box, after every file of it was compared with its checksum.
-
-    Args:
-        folder: of the box; None is the project's own.
+    """Open the box in ``folder``, by default the project's own, and verify all its checksums.
 
     Raises:
         ConfigError: if there is none, another version made it, or a file is missing or damaged.
@@ -179,10 +176,10 @@ def _from_hub(source: str | Path) -> Path:
 
 
 def located(source: str | Path) -> Path:
-    """The folder that is named.
+    """The local path behind a model's name. An ordinary path is returned unchanged.
 
-    ``box:NAME`` is a network's in the project's own box, ``hub:OWNER/NAME`` a copy of the Hugging
-    Face hub's, which is fetched once; after an ``@`` may follow a branch, a tag or a commit.
+    ``box:NAME`` is a bundled model. ``hub:OWNER/NAME`` is downloaded once from the Hugging Face
+    hub, and may end with ``@`` and a branch, a tag or a commit.
 
     Raises:
         ConfigError: if that box cannot be opened, or has no network of this name; if the hub does

@@ -33,7 +33,7 @@ from pvvae.pretrained.vae_folder import AutoencoderConfig, write_folder
 from pvvae.pretrained.weight_files import check_finite
 
 MOST_BYTES = 24 * 2**20
-"""Ours: a box lies in the project's history, which everybody copies whole."""
+"""Our limit on a box's size, since it stays in the Git history that everybody clones."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -60,13 +60,13 @@ class PackedLatte:
 def write_box(
     folder: Path, *, vaes: Mapping[str, PackedVAE], lattes: Mapping[str, PackedLatte], card: str
 ) -> int:
-    """Fill an empty folder with copies of networks, as float16; its bytes.
+    """Write networks into a new box in float16, and return its size in bytes.
 
     Args:
-        folder: is not there yet, or empty.
-        vaes: by name.
-        lattes: by name.
-        card: Markdown: data, steps, figures, licence.
+        folder: the destination, which must be absent or empty.
+        vaes: the VAEs, by name.
+        lattes: the denoisers, by name.
+        card: the model card in Markdown, with data, steps, figures and licence.
 
     Raises:
         ConfigError: if something is there already, a weight is beyond float16, or the whole is
@@ -94,11 +94,11 @@ def write_box(
 def add_to_box(
     folder: Path, *, lattes: Mapping[str, PackedLatte], card: str | None, overwrite: bool = False
 ) -> int:
-    """Add denoisers to a box without rewriting its other networks; the box's bytes.
+    """Add denoisers to a box without rewriting its other networks, and return its size in bytes.
 
     Args:
-        folder: of the box.
-        lattes: by name.
+        folder: the box's folder.
+        lattes: the denoisers, by name.
         card: replaces the box's card; None keeps it.
         overwrite: whether a denoiser of the same name may be replaced.
 

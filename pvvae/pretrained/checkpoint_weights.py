@@ -20,11 +20,11 @@ PARTS: Mapping[str, str] = {
     "discriminator": "discriminator",
     "denoiser": "denoiser",
 }
-"""By network, the folder of a checkpoint that has its parts."""
+"""The subfolder of a checkpoint that holds each network's fragments."""
 BARE_DENOISER = "bare_denoiser."
 """The prefix of a denoiser's weights in a checkpoint that also holds those of loss terms."""
 NEVER_AVERAGED = "discriminator"
-"""A network that is for training alone, which goes on from its weights and not from their mean."""
+"""This network is only loaded for further training, which needs its last weights."""
 
 
 def networks_in(checkpoint: Path) -> list[str]:
@@ -71,18 +71,16 @@ def open_network(checkpoint: Path, network: str, *, average: bool = True) -> Laz
 
 
 def _file(checkpoint: Path, network: str) -> Path:
-    """Where checkpoints had whole weights until every process wrote its part of them."""
+    """The single file in which older checkpoints stored a network's weights."""
     return checkpoint / f"{network}.safetensors"
 
-
-# --- Warning of a moving average that still consists largely of the weights that a run began with.
 
 MAX_INITIAL_SHARE = 0.05
 """Share of initial weights that goes unmentioned. Ours: three time constants of the average."""
 
 
 def say_if_young(run: Path, step: int, *, remedy: str) -> None:
-    """Say so if the average of ``run`` has not forgotten its start after ``step`` steps."""
+    """Warn if the moving average of ``run`` still contains much of the initial weights."""
     plain = read_config(run)
     decay = value_at(plain, "engine.ema_decay")
     if not isinstance(decay, float) or not step or value_at(plain, "engine.ema_warmup"):

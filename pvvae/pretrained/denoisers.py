@@ -45,7 +45,7 @@ def load_denoiser(run: Path, *, step: int | None = None, average: bool = True) -
 
     Args:
         run: its folder or name.
-        step: of a run's checkpoint; None means the newest.
+        step: the step of a run's checkpoint; None means the newest.
         average: whether to take a run's averaged weights, if it kept any.
 
     Raises:
@@ -148,7 +148,7 @@ def check_denoiser_start(config: DenoiserConfig, run: Path) -> None:
     """Refuse a denoiser that :func:`start_denoiser` could not begin from.
 
     Raises:
-        ConfigError: naming the first key that differs; classes may be others, if there are any.
+        ConfigError: naming the first key that differs; the number of classes may change.
     """
     found, wanted = (codec.encode(one) for one in (denoiser_config(run), config.portable()))
     before = found.pop("num_classes")
@@ -170,8 +170,8 @@ def start_denoiser(
     as "no class".
 
     Args:
-        denoiser: is filled.
-        config: that built it.
+        denoiser: the network to fill.
+        config: the config that built it.
         run: whatever :func:`load_denoiser` takes.
         classes: names of the new classes; without them, all begin as "no class".
 

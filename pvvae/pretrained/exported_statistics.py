@@ -12,13 +12,10 @@ from pvvae.files import apply_umask, write_json
 from pvvae.model import PredictiveVAE
 from pvvae.pretrained.checkpoint_weights import read_network
 from pvvae.pretrained.inherited import lost_statistics, weight_facts
-from pvvae.pretrained.runs import (
-    checkpoint_of,
-    load_vae,
-    vae_config,
-)
+from pvvae.pretrained.runs import checkpoint_of, load_vae, vae_config
 from pvvae.pretrained.scored_runs import latents_run
 from pvvae.pretrained.stored_facts import ChannelFacts
+from pvvae.pretrained.weight_files import CONFIG
 from pvvae.run.declarations import interface_of
 from pvvae.run.fingerprints import path_in_run
 from pvvae.run.folder import read_config
@@ -26,7 +23,6 @@ from pvvae.run.inputs import in_words
 from pvvae.run.outdated import changes_under
 from pvvae.run.progress import say
 
-CONFIG = "config.json"
 LATENTS = ("latents_mean", "latents_std")
 """What pipelines of diffusers normalise latents by, as keys of a VAE's config."""
 
@@ -36,7 +32,7 @@ def channel_facts(latents: Path, *, vae: PredictiveVAE, run: Path) -> ChannelFac
 
     Args:
         latents: folder of that run.
-        vae: of ``run``.
+        vae: the VAE of ``run``.
         run: may differ from the one whose VAE made the latents, as after decoder fine-tuning.
 
     Raises:
@@ -92,7 +88,7 @@ def _same_encoder(one: PredictiveVAE, two: PredictiveVAE) -> bool:
 def export_backbone(
     run: Path, folder: Path, *, step: int | None = None, latents: Path | None = None
 ) -> int:
-    """Write the backbone of a run's VAE as others read it; the step it had come to.
+    """Write a run's backbone in its original project's format, and return the checkpoint's step.
 
     A run of decoder_finetune leaves the encoder as it was, so its latents keep the mean and
     deviation that the folder in ``init`` had for them. ``latents``, a run of extract_latents,

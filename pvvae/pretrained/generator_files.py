@@ -1,4 +1,13 @@
-"""An exported generator: its facts, and its forms as one file and as a diffusers pipeline."""
+"""The formats of an exported generator, which are written and read without diffusers.
+
+A single safetensors file holds the denoiser. Its metadata has the :class:`GeneratorFacts` and says
+where the VAE is. The folder of a diffusers pipeline holds everything:
+
+    model_index.json     the classes of the pipeline and of its parts
+    denoiser/            ``config.json`` (:class:`GeneratorFacts`) and the weights
+    vae/                 as ``Autoencoder.save_pretrained`` writes it
+    text_encoder/        with ``tokenizer/``, as transformers writes them, if it takes prompts
+"""
 
 import json
 from collections.abc import Mapping
@@ -27,7 +36,7 @@ from pvvae.pretrained.vae_folder import STAMP, WEIGHTS, AutoencoderConfig, hub_e
 from pvvae.pretrained.weight_files import CONFIG, check_finite
 from pvvae.run.fingerprints import found_at
 
-# --- What sampling needs to know of a trained denoiser, apart from its weights and its VAE.
+# --- What sampling needs to know of a denoiser
 
 Setting = bool | int | float | str | tuple[float, ...] | dict[str, Any] | None
 
@@ -116,7 +125,7 @@ def latents_of(scale: LatentScale) -> LearnedLatents:
     )
 
 
-# --- A denoiser as one safetensors file, whose metadata has its facts and says where its VAE is.
+# --- A denoiser as one file
 
 METADATA_KEY = "pvvae_generator"
 
@@ -141,12 +150,12 @@ class FileRecord:
 
 
 def is_denoiser_file(path: Path) -> bool:
-    """Whether ``path`` is such a file."""
+    """Whether ``path`` is a denoiser that was exported as a single file."""
     return path.suffix == ".safetensors" and path.is_file() and METADATA_KEY in header(path)[1]
 
 
 def file_record(path: Path) -> FileRecord:
-    """The record of such a file.
+    """Read the metadata of a denoiser that was exported as a single file.
 
     Raises:
         ConfigError: if it is damaged, or names a network that is not registered.
@@ -156,18 +165,14 @@ def file_record(path: Path) -> FileRecord:
     return codec.decode(FileRecord, data, str(path))
 
 
-# --- A generator as the folder of a diffusers pipeline, written and read without diffusers.
-# model_index.json     the classes of the pipeline and of its parts denoiser/
-# ``config.json`` (:class:`GeneratorFacts`) and the weights vae/                 as
-# ``Autoencoder.save_pretrained`` writes it text_encoder/        with ``tokenizer/``, as
-# transformers writes them, if it takes prompts
+# --- A generator as a diffusers pipeline
 
 INDEX = "model_index.json"
 DENOISER, VAE = "denoiser", "vae"
 PIPELINE_CLASS, DENOISER_CLASS = "PVPipeline", "DenoiserPV"
 LIBRARY = "pvvae.diffusers"
 TENSOR_PREFIX = "network."
-"""Of the denoiser's tensors: the attribute under which the diffusers model holds the network."""
+"""The attribute under which ``DenoiserPV`` holds the network, which prefixes its tensors' names."""
 
 
 def is_pipeline(folder: Path) -> bool:

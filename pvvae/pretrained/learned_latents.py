@@ -36,7 +36,7 @@ class LatentRecord:
 
     latents: LearnedLatents
     vae: tuple[str, ...] = ()
-    """Places of the VAE (:func:`pvvae.run.fingerprints.places_of`); none for a peer, or if unknown."""
+    """Paths at which to look for the VAE (see ``places_of``); empty for a peer, or if unknown."""
     peer: PeerConfig | None = None
     captions: str = ""
     """Digest of the captions, in a run with text."""
@@ -105,10 +105,10 @@ def _completed(record: LatentRecord, run: Path, plain: dict[str, Any]) -> Latent
 
 
 def scale_of(run: Path) -> LatentScale:
-    """The scale that a run of encoding online has found.
+    """The latent statistics that a run measured because it encodes its clips during training.
 
     Raises:
-        ConfigError: if it has not come so far.
+        ConfigError: if it has not measured them yet.
     """
     path = run / MEASURED
     if not path.is_file():

@@ -1,4 +1,4 @@
-"""Loading trained networks from run folders, without DeepSpeed."""
+"""Loading VAEs and discriminators from runs and exports, without DeepSpeed."""
 
 from collections.abc import Mapping
 from functools import partial
@@ -55,7 +55,7 @@ def load_vae(run: Path, *, step: int | None = None) -> PredictiveVAE:
 
     Args:
         run: anything that ``resolve_vae`` finds.
-        step: of the checkpoint; None means the newest.
+        step: the step of the checkpoint; None means the newest.
 
     Raises:
         ConfigError: if the run holds no VAE.
@@ -95,8 +95,8 @@ def vae_config(run: Path) -> tuple[BackboneConfig, Pad]:
 def trained_frames(run: Path) -> int:
     """Frames of the longest clips that the VAE of a run, or of a published folder, learned from.
 
-    Those of the run that it began with count too: the decoder alone may
-    have been trained on shorter ones. Where nothing says how many it is the paper's number, 17.
+    Earlier stages count too, since the decoder may have been fine-tuned on shorter clips. If no
+    length is recorded, the result is the paper's 17.
 
     Raises:
         ConfigError: if ``run`` is neither, or its config is damaged.
@@ -175,7 +175,7 @@ def load_published(vae: PredictiveVAE, backbone: BackboneConfig, folder: Path) -
 
 
 def _with_pad(vae: PredictiveVAE, weights: Mapping[str, Tensor]) -> LazyTensors:
-    """Leave out a pad that ``vae`` has not, and give a fresh one where it has."""
+    """Drop the stored pad if ``vae`` has none, and keep its fresh pad if none is stored."""
     fitted = LazyTensors({name: partial(weights.__getitem__, name) for name in weights})
     if vae.pad is None:
         fitted.readers.pop("pad", None)  # a stage may change the pad, as in Table 6
@@ -196,7 +196,7 @@ def load_vae_file(vae: PredictiveVAE, path: Path) -> None:
 
 
 def _of_backbone(weights: dict[str, Tensor]) -> dict[str, Tensor]:
-    """Under the names that they have in a VAE, if they are a backbone's own."""
+    """Add the prefix ``backbone.`` if these are the weights of a bare backbone."""
     if any(name.startswith("backbone.") for name in weights):
         return weights
     return {f"backbone.{name}": tensor for name, tensor in weights.items()}

@@ -1,4 +1,4 @@
-"""The runs that a pipeline's report has scored, which make its folder a model."""
+"""Choosing the run that a pipeline's folder stands for, preferably the one that was scored."""
 
 from contextlib import suppress
 from dataclasses import dataclass

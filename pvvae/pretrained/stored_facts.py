@@ -20,7 +20,7 @@ from pvvae.errors import ConfigError, said_of
 from pvvae.model import Pad
 from pvvae.pretrained.weight_files import CONFIG, check_finite, open_tensors
 
-# --- A VAE in one file, ours or Wan's: which network it holds.
+# --- A VAE in a single file, ours or Wan's
 
 ENDINGS = (".safetensors", ".pth")
 NETWORK_KEY = "pvvae_network"
@@ -92,12 +92,12 @@ def vae_tensors(path: Path, backbone: BackboneConfig) -> Mapping[str, Tensor]:
     return {f"backbone.{name}": value for name, value in tensors.items()}
 
 
-# --- What an exported folder or file says about its latents and its training.
+# --- Latent statistics and facts of training
 
 CLASS = "AutoencoderPV"
 """What ``config.json`` says it is; the class is in ``pvvae.diffusers``."""
 TRAINED_FRAMES = 17
-"""Frames of clips in training where nothing says how many: those of section 4.1 and of the box."""
+"""The training clips' length if none is recorded: that of section 4.1 and of the box."""
 METADATA = "pvvae"
 """Key in the metadata of an exported safetensors file."""
 PREDICTION = "pvvae_prediction"

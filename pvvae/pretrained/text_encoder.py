@@ -132,7 +132,7 @@ class TextEncoder:
         return cls(network.to(device or "cpu"), tokenizer, tokens=config.tokens)
 
     def save(self, folder: Path) -> dict[str, list[str]]:
-        """Write it into a pipeline's folder; the entries for that pipeline's index."""
+        """Write it into a pipeline's folder, and return the entries for that pipeline's index."""
         parts = {ENCODER: self.network, TOKENIZER: self.tokenizer}
         for name, part in parts.items():
             part.save_pretrained(folder / name)

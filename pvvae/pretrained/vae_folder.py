@@ -42,7 +42,7 @@ from pvvae.pretrained.stored_facts import (
 from pvvae.pretrained.weight_files import CONFIG, check_finite, fill
 
 WEIGHTS = weight_files.name_of(None)
-"""The file of weights where there is one, and no variant of it."""
+"""The name of the weight file, if it is neither sharded nor a variant."""
 STAMP = formats.stamp(prefix="_")
 
 
@@ -64,7 +64,7 @@ class AutoencoderConfig:
     latents_std: tuple[Positive, ...]
     """Standard deviation of each latent channel."""
     latents_measured_on: str | None
-    """Whose latents these are of; null says nothing was measured: means 0, deviations 1."""
+    """The source of the statistics; null if they are only the defaults, 0 and 1."""
     z_dim: Channels
     """c, the channels of one latent cell."""
     scale_factor_temporal: Count
@@ -76,7 +76,7 @@ class AutoencoderConfig:
     out_channels: Channels = 3
     """RGB."""
     scaling_factor: Positive = 1.0
-    """On top of mean and deviation: nothing. LTX and Mochi multiply with it too."""
+    """An extra factor on normalised latents, which LTX and Mochi read. Our VAEs need none."""
     trained_frames: Length = TRAINED_FRAMES
     """Frames of the longest clips in training. Causal attention looks back no farther."""
     trained_sizes: Sizes = ()
@@ -158,7 +158,7 @@ def describe(
 
 
 def write_folder(folder: Path, vae: PredictiveVAE, config: AutoencoderConfig) -> None:
-    """Fill ``folder``, weights first: with its ``config.json`` it is whole.
+    """Write the weights and then ``config.json``, whose presence marks the folder as complete.
 
     Raises:
         ConfigError: if a weight is not finite, or the disk refuses.
@@ -175,14 +175,14 @@ def write_folder(folder: Path, vae: PredictiveVAE, config: AutoencoderConfig) ->
 
 
 def is_published(folder: Path) -> bool:
-    """Whether ``folder`` is such a folder or a file of weights, and not a run's."""
+    """Whether ``folder`` is an export: a weight file, or has ``config.json`` and is not a run."""
     if is_single_file(folder):
         return True
     return (folder / CONFIG).is_file() and not (folder / "config.yaml").exists()
 
 
 def is_ours(folder: Path) -> bool:
-    """Whether ``folder`` is such a folder of this project's, not one of diffusers' own VAEs.
+    """Whether ``folder`` is an export in our format, rather than one of diffusers' own VAEs.
 
     Raises:
         ConfigError: if its config cannot be read.
@@ -231,9 +231,9 @@ def read_folder(
     """The VAE, in evaluation mode on the CPU, and what is known of it.
 
     Args:
-        folder: with ``config.json`` and the weights.
+        folder: the folder with ``config.json`` and the weights.
         plugins: files that register backbones; a file in ``folder`` is never run unasked.
-        variant: of the weights.
+        variant: the variant of the weights, such as "fp16".
 
     Raises:
         ConfigError: if anything is missing, damaged, a pickle, or does not fit.
@@ -255,9 +255,9 @@ def read_published_config(
     """What ``config.json`` says.
 
     Args:
-        folder: that holds it.
+        folder: the exported folder or file.
         plugins: files that register backbones.
-        others: whether it may have keys that are none of ours, as users of diffusers add them.
+        others: whether to ignore unknown keys, which users of diffusers may add.
 
     Raises:
         ConfigError: if it is missing, damaged, another model's or does not fit.
@@ -276,7 +276,7 @@ def check_strides(config: AutoencoderConfig, vae: PredictiveVAE, *, where: str =
     """Refuse a config that tells pipelines other strides than ``vae`` has.
 
     Raises:
-        ConfigError: after ``where``, with both.
+        ConfigError: with both strides, in a message that begins with ``where``.
     """
     stride = (config.scale_factor_temporal, config.scale_factor_spatial)
     if vae.backbone.stride != stride:
@@ -293,14 +293,14 @@ def find_folder(
     variant: str | None = None,
     **hub: Any,
 ) -> Path:
-    """The folder itself, or a copy of the hub's: of config and safetensors, nothing else.
+    """Find a local model, or download only its config and weights from the hub.
 
     Args:
         name: a local folder, or OWNER/NAME of the hub.
-        subfolder: of it.
-        revision: of the hub's repository.
-        variant: of the weights.
-        hub: how the hub is asked: ``cache_dir``, ``local_files_only``, ``token``,
+        subfolder: the subfolder that holds the VAE.
+        revision: a branch, tag or commit on the hub.
+        variant: the variant of the weights, such as "fp16".
+        hub: options of the download: ``cache_dir``, ``local_files_only``, ``token``,
             ``force_download``.
 
     Raises:
@@ -339,11 +339,10 @@ def find_folder(
 
 @contextmanager
 def hub_errors(what: str) -> Iterator[None]:
-    """Say in one line, after ``what``, why the hub's client fails while this is open.
+    """Turn any error of the hub's client into one line that begins with ``what``.
 
     Raises:
-        ConfigError: for whatever it raises: a lost connection is neither an OSError nor any other
-            kind that Python has.
+        ConfigError: for every exception, because a lost connection has no standard type.
     """
     try:
         yield

@@ -1,4 +1,7 @@
-"""Where a stage's VAE comes from: a run, the box, a peer, or another project's weights."""
+"""Opening a stage's VAE, which may be ours or a peer (a third-party VAE).
+
+A name is first tried as a peer (:func:`peer_of`). All others go to ``resolve_vae`` in ``box.py``.
+"""
 
 import dataclasses
 from dataclasses import dataclass
@@ -24,7 +27,7 @@ from pvvae.pretrained.weight_files import fill, model_folder
 from pvvae.run.folder import is_run, run_of
 from pvvae.run.run import RunConfig
 
-# --- Resolving the short ways to name a peer: a name, a config file, a folder or a hub model.
+# --- Names of peers
 
 ConfigT = TypeVar("ConfigT")
 
@@ -125,9 +128,8 @@ def _of_diffusers(name: str) -> PeerConfig | None:
     if found is None or found == CLASS or "denoiser" in config:  # the last is an exported denoiser
         return None
     if place.on_hub:
-        is_named_directly = name.partition("@")[0] == f"{HUB}{place.root}/{place.subfolder}".strip(
-            "/"
-        )
+        full_name = f"{HUB}{place.root}/{place.subfolder}".strip("/")
+        is_named_directly = name.partition("@")[0] == full_name
     else:
         is_named_directly = not place.subfolder and Path(name, WEIGHTS).is_file()
         name = str(Path(place.root, place.subfolder))
@@ -136,15 +138,11 @@ def _of_diffusers(name: str) -> PeerConfig | None:
     return codec.decode(PeerConfig, {"name": "diffusers", "weights": name}, "vae")
 
 
-# --- Where a stage's VAE comes from: a run, the box, a peer, or another project's weights.
+# --- Opening a VAE
 
 
 def check_trained(vae: str | PeerConfig) -> None:
-    """Refuse a peer with random weights: nothing that it makes says anything.
-
-    Raises:
-        ConfigError: in one line.
-    """
+    """Raise ConfigError for a peer with random weights, whose scores would be meaningless."""
     if isinstance(vae, PeerConfig) and vae.weights is None:
         raise ConfigError(
             f"vae.weights: null means random weights, whose quality is not measured; name the "
@@ -172,7 +170,7 @@ def open_vae(vae: str | PeerConfig) -> PredictiveVAE:
 
 
 def bare_backbone(run: Path | PeerConfig) -> Backbone:
-    """The network of a run's VAE on the meta device: what clips it takes, before weights are read.
+    """Build a VAE's backbone on the meta device, to check clip shapes without reading weights.
 
     Raises:
         ConfigError: if the run holds no VAE.
@@ -224,7 +222,7 @@ def check_foreign(backbone: BackboneConfig, path: Path) -> None:
             empty = {name: torch.empty(shape, device="meta") for name, shape in shapes.items()}
             with said_of("init"):
                 backbone.from_single_file(empty, where=path)
-        return  # what is in another file is told when it is read
+        return  # other files are checked when they are read
     if not path.is_dir():
         raise ConfigError(f"init: {path}: no such file")
     if is_ours(path):
@@ -235,8 +233,7 @@ def check_foreign(backbone: BackboneConfig, path: Path) -> None:
 
 
 def load_foreign(vae: PredictiveVAE, backbone: BackboneConfig, path: Path) -> None:
-    """Fill ``vae`` with a file's or a published folder's weights, or its backbone with a folder's
-    of others (the pad stays fresh).
+    """Fill ``vae`` from a file or a folder. Another project's folder leaves the pad unchanged.
 
     Raises:
         ConfigError: if they do not fit.
@@ -254,7 +251,7 @@ def load_foreign(vae: PredictiveVAE, backbone: BackboneConfig, path: Path) -> No
         vae.backbone.load_state_dict(backbone.pretrained(path))
 
 
-# --- Base of the configs of stages that send clips through a trained VAE.
+# --- The base config of stages that use a trained VAE
 
 
 @dataclass(frozen=True, kw_only=True)

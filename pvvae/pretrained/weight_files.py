@@ -17,7 +17,7 @@ from pvvae.config.reading import expected_form, read_object
 from pvvae.errors import ConfigError, quoted
 from pvvae.files import apply_umask, raise_if_unwritable
 
-# --- Reading a weight file that the user names, with one-line errors.
+# --- Reading tensors into a network
 
 
 class LazyTensors(Mapping[str, Tensor]):
@@ -132,15 +132,14 @@ def _loads_itself(module: nn.Module) -> bool:
 
 @contextmanager
 def _mistakes() -> Iterator[None]:
-    """Make a ConfigError of a ValueError: arch knows no users."""
+    """Turn a ValueError into a ConfigError, which ``arch`` cannot import."""
     try:
         yield
     except ValueError as error:
         raise ConfigError(str(error)) from None
 
 
-# --- Files of a sharded or single set of weights, with variants, as diffusers names them.
-# Named as diffusers names them.
+# --- Files, shards and variants, as diffusers names them
 
 CONFIG = "config.json"
 STEM = "diffusion_pytorch_model"
@@ -149,7 +148,7 @@ SHARD = r"-\d{5}-of-\d{5}"
 
 
 def name_of(variant: str | None) -> str:
-    """The file of weights where there is one."""
+    """The file name of unsharded weights."""
     return f"{_stem(variant)}{SAFE}"
 
 
@@ -164,7 +163,7 @@ def pickle_of(variant: str | None) -> str:
 
 
 def patterns(variant: str | None) -> list[str]:
-    """What to ask a hub for."""
+    """The file patterns to download from the hub."""
     return [CONFIG, name_of(variant), f"{_stem(variant)}-*{SAFE}", index_of(variant)]
 
 
@@ -176,7 +175,7 @@ def model_folder(source: str | Path) -> Path:
 
 
 def find(folder: Path, variant: str | None) -> list[Path]:
-    """The files that hold the weights; none where there are none. An index goes before a file.
+    """The files that hold the weights, if any. An index takes precedence over a single file.
 
     Raises:
         ConfigError: if an index is damaged, or names what is no safetensors file beside it.
@@ -202,7 +201,7 @@ def read(folder: Path, variant: str | None) -> LazyTensors:
 
 
 def missing(folder: Path, variant: str | None) -> Path:
-    """The file that should have been there.
+    """The path at which the missing weights were expected, for an error message.
 
     Raises:
         ConfigError: if there are other variants, naming them.
@@ -224,17 +223,13 @@ def remove_others(folder: Path, keep: set[str], *, variant: str | None) -> None:
 
 @contextmanager
 def placing(folder: Path, *, variant: str | None) -> Iterator[Path]:
-    """An empty folder to fill with weights and a config, which then go to their places.
+    """Yield a temporary folder for a variant's files, and then move them into ``folder``.
 
-    A kill leaves the old files or the new ones, but for shards in the place of shards: there a
-    folder may be left that has no index, and is refused as one without weights.
-
-    Args:
-        folder: where those are.
-        variant: of the weights.
+    A killed process leaves the old files or the new ones. Only when shards replace shards can it
+    leave a folder without an index, which is then refused as having no weights.
 
     Raises:
-        ConfigError: if the disk is full or refuses.
+        ConfigError: if the disk is full or cannot be written.
     """
     partial = folder / f".{uuid4().hex}.partial"
     try:

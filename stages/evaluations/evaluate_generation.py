@@ -29,11 +29,17 @@ from pvvae.run.items import ItemResults, ItemRow, ResumableItems
 from pvvae.run.progress import say
 from pvvae.run.run import Run
 from pvvae.toy import tracking
-from pvvae.workflows.evaluate import judges as judges_module
 from pvvae.workflows.evaluate import nearest_clips
 from pvvae.workflows.evaluate.clip_set import EvaluationClips
 from pvvae.workflows.evaluate.generation_controls import Controls
-from pvvae.workflows.evaluate.judges import Judges, distance
+from pvvae.workflows.evaluate.judges import (
+    LEAST_FRAMES,
+    STEADINESS_PROTOCOL,
+    Judges,
+    distance,
+    steadiness_and_speed,
+    velocities,
+)
 from pvvae.workflows.evaluate.nearest_clips import LearnedClips, learned_clips
 from pvvae.workflows.evaluate.stage import EvaluationConfig, finish_with_results
 
@@ -113,9 +119,9 @@ def run(config: Config) -> None:
                 f"set height={height} width={width}"
             )
         config.check_length(frames, where="samples")
-        if config.steadiness and frames < judges_module.LEAST_FRAMES:
+        if config.steadiness and frames < LEAST_FRAMES:
             raise ConfigError(
-                f"steadiness: needs samples of {judges_module.LEAST_FRAMES} frames or more, "
+                f"steadiness: needs samples of {LEAST_FRAMES} frames or more, "
                 f"got {frames}; set steadiness=false"
             )
         c3d, judges = _c3d(config), Judges(config.judges or (), device=distributed.device())
@@ -225,7 +231,7 @@ def _measure(
                 if kind not in row:
                     row[kind] = videos.features_of(one)
                 if config.steadiness:
-                    row[f"{kind}_velocities"] = judges_module.velocities(one)
+                    row[f"{kind}_velocities"] = velocities(one)
                 if config.metrics:
                     row |= plugins.row(to_pixels(one), prefix=PREFIXES[kind])
             if real.shows_balls:
@@ -295,7 +301,7 @@ def _results(
     }
     if config.steadiness:
         metrics |= _steadiness(rows, seed=config.seed)
-        protocol["steadiness"] = judges_module.STEADINESS_PROTOCOL
+        protocol["steadiness"] = STEADINESS_PROTOCOL
     if real.shows_balls:
         metrics |= _exact_scores(rows, seed=config.seed)
         protocol["balls"] = tracking.PROTOCOL
@@ -329,7 +335,7 @@ def _steadiness(rows: Sequence[ItemRow], *, seed: int) -> dict[str, Value]:
     metrics: dict[str, Value] = {}
     for kind, prefix in PREFIXES.items():
         if found := [row[key] for row in rows if (key := f"{kind}_velocities") in row]:
-            scores = judges_module.steadiness_and_speed(torch.cat(found), seed=seed)
+            scores = steadiness_and_speed(torch.cat(found), seed=seed)
             metrics |= {prefix + name: value for name, value in scores.items()}
     return metrics
 

@@ -184,7 +184,7 @@ def run(config: Config) -> None:
 def _add_artefacts(
     found: Summary, rows: Sequence[ItemRow], vae: PredictiveVAE, *, seed: int
 ) -> None:
-    """They stay out of the protocol, so that results remain comparable with earlier ones."""
+    """Add the artefact measures, but not to the protocol, so earlier results stay comparable."""
     if not rows:
         return
     stride = vae.backbone.stride

@@ -33,7 +33,7 @@ from pvvae.workflows.lab.scenes.held_out import scene_clip
 PARTS = ("moving", "still")
 """Pixels that moved since the frame before, and all others."""
 RIVALS = ("repeated", "extrapolated")
-"""The last observed frame repeated; everything kept the true velocity that it had there."""
+"""The baselines: the last observed frame is repeated, or extrapolated at its true velocities."""
 
 
 @Interface(inputs={"vae": Input("weights")}, output="scores", hardware="one_gpu")

@@ -1,7 +1,7 @@
 """TSpeed and TMem of Table 1: speed and memory of Latte's training step, frozen encoder included.
 
-We infer that the paper's step includes the encoder (:mod:`pvvae.workflows.evaluate.timing.latte_steps`), so
-the step without it is measured too.
+We infer that the paper's step includes the encoder, so the step without it is measured too. See
+:mod:`pvvae.workflows.evaluate.timing.latte_steps`.
 """
 
 from collections.abc import Callable, Mapping

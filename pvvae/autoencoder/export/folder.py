@@ -17,10 +17,10 @@ from pvvae.errors import ConfigError
 from pvvae.files import raise_if_unwritable, write_json, write_text
 from pvvae.pretrained.vae_folder import AutoencoderConfig
 
-# --- The README.md of an exported folder: how its graphs are called.
+# --- The README, which shows how to call the graphs
 
 DESCRIPTION = "export.json"
-"""The file that says the same to programs."""
+"""The machine-readable description of the graphs."""
 README = """\
 # A predictive video VAE as {format} graphs
 
@@ -106,14 +106,14 @@ def _calling(graphs: dict[str, Graph], format: str) -> str:
 
 
 def _listed(tensors: dict[str, Tensor]) -> str:
-    """Names and shapes; of what is remembered, the first and last name."""
+    """List names and shapes. Tensors of the streaming state are shortened to a range of names."""
     rest = [name for name in tensors if name.startswith(("past_", "kept_"))]
     plain = [(name, x) for name, x in tensors.items() if name not in rest]
     words = [f"`{name}` {'x'.join(map(str, x.shape))}" for name, x in plain]
     return ", ".join([*words, f"`{rest[0]}` to `{rest[-1]}`"] if rest else words)
 
 
-# --- An exported folder: graphs, ``export.json`` with their shapes, and ``README.md``.
+# --- Writing the graphs
 
 ONNX_PACKAGES = ("onnx", "onnxscript")
 """What torch.onnx imports."""
@@ -172,7 +172,7 @@ def _program(graph: Graph) -> ExportedProgram:
     """The traced network.
 
     Raises:
-        ConfigError: if it cannot be traced, which only networks of others should not.
+        ConfigError: if it cannot be traced, which should happen only with plugins.
     """
     try:
         with torch.no_grad():
@@ -197,8 +197,8 @@ def write_graphs(
 
     Args:
         out: the folder, which is not there yet unless ``overwrite``.
-        graphs: to be written.
-        config: of the VAE.
+        graphs: the graphs to write.
+        config: the VAE's config.
         format: ``torch-export`` or ``onnx``.
         overwrite: whether graphs that were written there before are replaced.
 

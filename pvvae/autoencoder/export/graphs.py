@@ -13,7 +13,7 @@ from pvvae.data.clip_shape import latent_grid
 from pvvae.errors import ConfigError, said_of
 
 MOMENTS = ("latent_mean", "latent_logvar")
-"""Results of an encoder. A plain ``mean`` would meet the exporter's own name for an average."""
+"""The encoder's outputs. A plain ``mean`` would clash with the exporter's name for an average."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -48,9 +48,9 @@ def whole_clip(backbone: Backbone, config: BackboneConfig, size: Size) -> list[G
     """``encoder`` and ``decoder`` of clips of one size.
 
     Args:
-        backbone: with weights, on the CPU.
-        config: that builds it, to find shapes without computing.
-        size: of the clip.
+        backbone: the trained network, on the CPU.
+        config: its config, which is used to find shapes without computing.
+        size: the size of the clip.
 
     Raises:
         ConfigError: if there are no such clips.
@@ -80,8 +80,8 @@ def stream(
     chunk, as ``past_0`` ..., so that graphs of fixed shape take a video of any length.
 
     Args:
-        backbone: with weights, on the CPU.
-        config: that builds it, to find shapes without computing.
+        backbone: the trained network, on the CPU.
+        config: its config, which is used to find shapes without computing.
         first: size of the first chunk.
         later: frames of each later one.
         look_back: the frames that ``backbone`` was limited to, if it was.
@@ -138,9 +138,9 @@ class Decode(nn.Module):
 
 
 class Chunk(nn.Module):
-    """A chunk and the past, flat, to its results and what to remember, flat.
+    """One streaming step, whose state goes in and comes out as a flat list of tensors.
 
-    Encoders give two results, mean and log-variance, decoders one.
+    The new state follows the results: mean and log-variance of an encoder, or pixels of a decoder.
     """
 
     def __init__(self, coder: nn.Module, past: Past | None, *, results: int) -> None:
