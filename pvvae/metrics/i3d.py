@@ -22,19 +22,21 @@ from pvvae.errors import ConfigError
 from pvvae.metrics import weight_loading
 from pvvae.metrics.weight_catalog import I3D_KINETICS
 
-# --- Winograd's convolution of videos with fixed weights: an eighth of the multiplications.
-# Lavin and Gray, "Fast Algorithms for Convolutional Neural Networks" (2016), along three axes:
-# tiles of a clip and the kernel are transformed, multiplied, and transformed back. On a CPU torch
-# has no such algorithm for videos.
+# --- Winograd's convolution
 
-POINTS = (0.0, 1.0, -1.0, 0.5, -2.0, 2.0)
+WINOGRAD_POINTS = (0.0, 1.0, -1.0, 0.5, -2.0, 2.0)
 """Where polynomials are evaluated, besides infinity. Ours: small, and exact in binary."""
-AT_ONCE = 56
+TILES_AT_ONCE = 56
 """Tiles that are transformed together. Ours, by timing I3D: they stay in the processor's cache."""
 
 
 class WinogradConv:
-    """A convolution of stride 1 that keeps the size of its input: torch's, up to rounding."""
+    """A size-preserving convolution of stride 1 with fixed weights: torch's, up to rounding.
+
+    It follows Lavin and Gray, "Fast Algorithms for Convolutional Neural Networks" (2016), along
+    three axes. Tiles of the clip and the kernel are transformed, multiplied and transformed back,
+    which takes an eighth of the multiplications. On a CPU, torch has no such algorithm for videos.
+    """
 
     def __init__(self, weight: Tensor, bias: Tensor, *, tile: tuple[int, int, int]) -> None:
         """Transform the kernel.
@@ -58,7 +60,7 @@ class WinogradConv:
         tiles = self._tiles(x, before)
         (t, h, w), (i, j, k) = tiles.shape[3:6], self.tile
         y = x.new_empty(t, i, h, j, w, k, len(self._bias))
-        rows = max(1, AT_ONCE // (t * w))
+        rows = max(1, TILES_AT_ONCE // (t * w))
         for band, out in zip(torch.split(tiles, rows, 4), torch.split(y, rows, 2), strict=True):
             products = _along_axes(self._into, band).flatten(3, 5) @ self._weight
             made = _along_axes(self._back, products)
@@ -81,7 +83,7 @@ class WinogradConv:
 
 def _powers(points: int, terms: int) -> Tensor:
     """Vandermonde matrix (points, terms), float64; its last row is that of infinity."""
-    finite = torch.tensor(POINTS[: points - 1], dtype=torch.float64)
+    finite = torch.tensor(WINOGRAD_POINTS[: points - 1], dtype=torch.float64)
     return torch.cat([finite[:, None] ** torch.arange(terms), torch.eye(terms)[-1:]])
 
 
@@ -92,7 +94,7 @@ def _along_axes(matrices: Sequence[Tensor], x: Tensor) -> Tensor:
     return x
 
 
-# --- I3D as FVD has it: Kinetics-400 logits of DeepMind's released network, in torch.
+# --- The network
 
 MIN_FRAMES = 9
 """Fewest frames that reach the last pooling: time is divided by 8, rounding up; that pools 2."""

@@ -1,4 +1,13 @@
-"""An exported generator: its facts, and its forms as one file and as a diffusers pipeline."""
+"""The formats of an exported generator, which are written and read without diffusers.
+
+A single safetensors file holds the denoiser. Its metadata has the :class:`GeneratorFacts` and says
+where the VAE is. The folder of a diffusers pipeline holds everything:
+
+    model_index.json     the classes of the pipeline and of its parts
+    denoiser/            ``config.json`` (:class:`GeneratorFacts`) and the weights
+    vae/                 as ``Autoencoder.save_pretrained`` writes it
+    text_encoder/        with ``tokenizer/``, as transformers writes them, if it takes prompts
+"""
 
 import json
 from collections.abc import Mapping
@@ -27,7 +36,7 @@ from pvvae.pretrained.vae_folder import STAMP, WEIGHTS, AutoencoderConfig, hub_e
 from pvvae.pretrained.weight_files import CONFIG, check_finite
 from pvvae.run.fingerprints import found_at
 
-# --- What sampling needs to know of a trained denoiser, apart from its weights and its VAE.
+# --- What sampling needs to know of a denoiser
 
 Setting = bool | int | float | str | tuple[float, ...] | dict[str, Any] | None
 
@@ -116,14 +125,14 @@ def latents_of(scale: LatentScale) -> LearnedLatents:
     )
 
 
-# --- A denoiser as one safetensors file, whose metadata has its facts and says where its VAE is.
+# --- A denoiser as one file
 
-KEY = "pvvae_generator"
+METADATA_KEY = "pvvae_generator"
 
 
 @dataclass(frozen=True, kw_only=True)
 class FileRecord:
-    """Everything under ``KEY``."""
+    """Everything under ``METADATA_KEY``."""
 
     facts: GeneratorFacts
     vae: str | PeerConfig | None
@@ -131,7 +140,7 @@ class FileRecord:
 
     def metadata(self) -> dict[str, str]:
         """This record as metadata of a safetensors file."""
-        return {KEY: json.dumps(codec.encode(self) | formats.stamp())}
+        return {METADATA_KEY: json.dumps(codec.encode(self) | formats.stamp())}
 
     def vaes(self, file: Path) -> list[str | PeerConfig]:
         """Candidates for the VAE of the denoiser in ``file``."""
@@ -141,33 +150,29 @@ class FileRecord:
 
 
 def is_denoiser_file(path: Path) -> bool:
-    """Whether ``path`` is such a file."""
-    return path.suffix == ".safetensors" and path.is_file() and KEY in header(path)[1]
+    """Whether ``path`` is a denoiser that was exported as a single file."""
+    return path.suffix == ".safetensors" and path.is_file() and METADATA_KEY in header(path)[1]
 
 
 def file_record(path: Path) -> FileRecord:
-    """The record of such a file.
+    """Read the metadata of a denoiser that was exported as a single file.
 
     Raises:
         ConfigError: if it is damaged, or names a network that is not registered.
     """
     with expected_form(path):
-        data = formats.check(parse_json(header(path)[1][KEY], str(path)), path)
+        data = formats.check(parse_json(header(path)[1][METADATA_KEY], str(path)), path)
     return codec.decode(FileRecord, data, str(path))
 
 
-# --- A generator as the folder of a diffusers pipeline, written and read without diffusers.
-# model_index.json     the classes of the pipeline and of its parts denoiser/
-# ``config.json`` (:class:`GeneratorFacts`) and the weights vae/                 as
-# ``Autoencoder.save_pretrained`` writes it text_encoder/        with ``tokenizer/``, as
-# transformers writes them, if it takes prompts
+# --- A generator as a diffusers pipeline
 
 INDEX = "model_index.json"
 DENOISER, VAE = "denoiser", "vae"
 PIPELINE_CLASS, DENOISER_CLASS = "PVPipeline", "DenoiserPV"
 LIBRARY = "pvvae.diffusers"
-PREFIX = "network."
-"""Of the denoiser's tensors: the attribute under which the diffusers model holds the network."""
+TENSOR_PREFIX = "network."
+"""The attribute under which ``DenoiserPV`` holds the network, which prefixes its tensors' names."""
 
 
 def is_pipeline(folder: Path) -> bool:
@@ -216,7 +221,7 @@ def write_pipeline(
     Raises:
         ConfigError: if a weight is not finite, or the disk refuses.
     """
-    tensors = {PREFIX + name: tensor.contiguous() for name, tensor in weights.items()}
+    tensors = {TENSOR_PREFIX + name: tensor.contiguous() for name, tensor in weights.items()}
     check_finite(tensors, where=str(folder))
     (folder / INDEX).unlink(missing_ok=True)
     write_folder(folder / VAE, vae, vae_config)
@@ -251,7 +256,7 @@ def pipeline_facts(folder: Path) -> GeneratorFacts:
 
 def pipeline_weights(folder: Path) -> Mapping[str, Tensor]:
     """The weights of an exported denoiser, under the network's own names."""
-    return weight_files.read(folder / DENOISER, None).without_prefix(PREFIX)
+    return weight_files.read(folder / DENOISER, None).without_prefix(TENSOR_PREFIX)
 
 
 def fetch_pipeline(name: str, *, revision: str | None) -> Path:

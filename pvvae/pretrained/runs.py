@@ -1,4 +1,4 @@
-"""Loading trained networks from run folders, without DeepSpeed."""
+"""Loading VAEs and discriminators from runs and exports, without DeepSpeed."""
 
 from collections.abc import Mapping
 from functools import partial
@@ -11,16 +11,11 @@ from arch.interface import BackboneConfig, DiscriminatorConfig
 from pvvae import config as codec
 from pvvae.errors import ConfigError, said_of
 from pvvae.model import Pad, PredictiveVAE
-from pvvae.pretrained.box import vae_path
+from pvvae.pretrained.box import resolve_vae
 from pvvae.pretrained.checkpoint_weights import open_network, read_network, say_if_young
 from pvvae.pretrained.inherited import weight_facts
 from pvvae.pretrained.stored_facts import Sizes
-from pvvae.pretrained.vae_folder import (
-    WEIGHTS,
-    is_published,
-    read_folder,
-    read_published_config,
-)
+from pvvae.pretrained.vae_folder import WEIGHTS, read_folder, read_published_config
 from pvvae.pretrained.weight_files import LazyTensors, fill, inflate, open_tensors, read_tensors
 from pvvae.run import checkpoints
 from pvvae.run.checkpoints import Checkpoint
@@ -59,14 +54,14 @@ def load_vae(run: Path, *, step: int | None = None) -> PredictiveVAE:
     """The trained VAE of a run, in fp32, in evaluation mode, on the CPU.
 
     Args:
-        run: anything that ``vae_path`` resolves.
-        step: of the checkpoint; None means the newest.
+        run: anything that ``resolve_vae`` finds.
+        step: the step of the checkpoint; None means the newest.
 
     Raises:
         ConfigError: if the run holds no VAE.
     """
-    run = vae_path(run)
-    if is_published(run):
+    kind, run = resolve_vae(run)
+    if kind == "export":
         if step is not None:
             raise ConfigError(f"{run}: has only one set of weights; name its run to choose a step")
         return read_folder(run)[0].float().requires_grad_(False)
@@ -83,10 +78,11 @@ def vae_config(run: Path) -> tuple[BackboneConfig, Pad]:
     Raises:
         ConfigError: if it holds no VAE.
     """
-    run = run_of(vae_path(run))
-    if is_published(run):
+    kind, run = resolve_vae(run)
+    if kind == "export":
         facts = read_published_config(run)
         return facts.backbone.portable(), facts.pad
+    run = run_of(run)
     plain = read_config(run)
     if "backbone" not in plain:
         raise ConfigError(
@@ -99,16 +95,16 @@ def vae_config(run: Path) -> tuple[BackboneConfig, Pad]:
 def trained_frames(run: Path) -> int:
     """Frames of the longest clips that the VAE of a run, or of a published folder, learned from.
 
-    Those of the run that it began with count too: the decoder alone may
-    have been trained on shorter ones. Where nothing says how many it is the paper's number, 17.
+    Earlier stages count too, since the decoder may have been fine-tuned on shorter clips. If no
+    length is recorded, the result is the paper's 17.
 
     Raises:
         ConfigError: if ``run`` is neither, or its config is damaged.
     """
-    run = run_of(vae_path(run))
-    if is_published(run):
+    kind, run = resolve_vae(run)
+    if kind == "export":
         return read_published_config(run).trained_frames
-    read_config(run)
+    read_config(run_of(run))  # refuses a path that holds no run
     return weight_facts(run).trained_frames
 
 
@@ -159,7 +155,7 @@ def load_vae_weights(
 
 
 def check_vae_run(backbone: BackboneConfig, run: Path) -> None:
-    """Refuse a run of another backbone, before its weights are read.
+    """Refuse a run or an export of another backbone, before its weights are read.
 
     Raises:
         ConfigError: naming the first key that differs; if the run holds no VAE.
@@ -174,24 +170,12 @@ def load_published(vae: PredictiveVAE, backbone: BackboneConfig, folder: Path) -
     Raises:
         ConfigError: if they are another backbone's.
     """
-    check_published(backbone, folder)
+    check_vae_run(backbone, folder)
     fill(vae, _with_pad(vae, open_tensors(folder / WEIGHTS)), where=str(folder / WEIGHTS))
 
 
-def check_published(backbone: BackboneConfig, folder: Path) -> None:
-    """Refuse such a folder with another backbone, before its weights are read.
-
-    Raises:
-        ConfigError: naming the first key that differs.
-    """
-    found, wanted = (
-        codec.encode(one.portable()) for one in (read_published_config(folder).backbone, backbone)
-    )
-    require_same(folder, "backbone", found, wanted)
-
-
 def _with_pad(vae: PredictiveVAE, weights: Mapping[str, Tensor]) -> LazyTensors:
-    """Leave out a pad that ``vae`` has not, and give a fresh one where it has."""
+    """Drop the stored pad if ``vae`` has none, and keep its fresh pad if none is stored."""
     fitted = LazyTensors({name: partial(weights.__getitem__, name) for name in weights})
     if vae.pad is None:
         fitted.readers.pop("pad", None)  # a stage may change the pad, as in Table 6
@@ -212,7 +196,7 @@ def load_vae_file(vae: PredictiveVAE, path: Path) -> None:
 
 
 def _of_backbone(weights: dict[str, Tensor]) -> dict[str, Tensor]:
-    """Under the names that they have in a VAE, if they are a backbone's own."""
+    """Add the prefix ``backbone.`` if these are the weights of a bare backbone."""
     if any(name.startswith("backbone.") for name in weights):
         return weights
     return {f"backbone.{name}": tensor for name, tensor in weights.items()}

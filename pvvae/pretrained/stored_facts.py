@@ -20,12 +20,12 @@ from pvvae.errors import ConfigError, said_of
 from pvvae.model import Pad
 from pvvae.pretrained.weight_files import CONFIG, check_finite, open_tensors
 
-# --- A VAE in one file, ours or Wan's: which network it holds.
+# --- A VAE in a single file, ours or Wan's
 
 ENDINGS = (".safetensors", ".pth")
-NETWORK = "pvvae_network"
+NETWORK_KEY = "pvvae_network"
 """Key in the metadata of an exported file: its backbone and pad."""
-TRUST = "PVVAE_TRUSTED_PICKLE"
+TRUST_VARIABLE = "PVVAE_TRUSTED_PICKLE"
 
 
 def is_single_file(path: Path) -> bool:
@@ -37,10 +37,10 @@ def file_tensors(path: Path) -> Mapping[str, Tensor]:
     """All tensors; those of a .pth only if the user trusts it, with torch's reader for tensors."""
     if path.suffix != ".pth":
         return open_tensors(path)
-    if os.environ.get(TRUST) != "1":
+    if os.environ.get(TRUST_VARIABLE) != "1":
         raise ConfigError(
             f"{path}: a pickle is not opened, because it may run code; name a .safetensors file, "
-            f"or set {TRUST}=1 if you trust it"
+            f"or set {TRUST_VARIABLE}=1 if you trust it"
         )
     with said_of("weights"):
         found = read_weights(path, trusted_pickle=True)
@@ -66,16 +66,16 @@ def file_network(path: Path) -> tuple[BackboneConfig, Pad] | None:
         with said_of("weights"):
             sizes = wan_file.sizes_of_file(shapes, where=path)
         return codec.decode(BackboneConfig, sizes, str(path)), "gaussian"
-    if NETWORK not in metadata:
+    if NETWORK_KEY not in metadata:
         return None
     with expected_form(path):
-        plain: dict[str, Any] = json.loads(metadata[NETWORK])
+        plain: dict[str, Any] = json.loads(metadata[NETWORK_KEY])
         return codec.decode(BackboneConfig, plain["backbone"], str(path)), plain["pad"]
 
 
 def network_metadata(backbone: BackboneConfig, pad: Pad) -> dict[str, str]:
     """What :func:`file_network` reads."""
-    return {NETWORK: json.dumps({"backbone": codec.encode(backbone), "pad": pad})}
+    return {NETWORK_KEY: json.dumps({"backbone": codec.encode(backbone), "pad": pad})}
 
 
 def vae_tensors(path: Path, backbone: BackboneConfig) -> Mapping[str, Tensor]:
@@ -92,12 +92,12 @@ def vae_tensors(path: Path, backbone: BackboneConfig) -> Mapping[str, Tensor]:
     return {f"backbone.{name}": value for name, value in tensors.items()}
 
 
-# --- What an exported folder or file says about its latents and its training.
+# --- Latent statistics and facts of training
 
 CLASS = "AutoencoderPV"
 """What ``config.json`` says it is; the class is in ``pvvae.diffusers``."""
 TRAINED_FRAMES = 17
-"""Frames of clips in training where nothing says how many: those of section 4.1 and of the box."""
+"""The training clips' length if none is recorded: that of section 4.1 and of the box."""
 METADATA = "pvvae"
 """Key in the metadata of an exported safetensors file."""
 PREDICTION = "pvvae_prediction"

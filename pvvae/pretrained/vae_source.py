@@ -1,4 +1,7 @@
-"""Where a stage's VAE comes from: a run, the box, a peer, or another project's weights."""
+"""Opening a stage's VAE, which may be ours or a peer (a third-party VAE).
+
+A name is first tried as a peer (:func:`peer_of`). All others go to ``resolve_vae`` in ``box.py``.
+"""
 
 import dataclasses
 from dataclasses import dataclass
@@ -16,25 +19,19 @@ from pvvae.config.codec import ROOT, find_config
 from pvvae.data.clip_shape import ClipShape
 from pvvae.errors import ConfigError, said_of
 from pvvae.model import PredictiveVAE
-from pvvae.pretrained.box import HUB, vae_path
-from pvvae.pretrained.runs import (
-    check_published,
-    load_published,
-    load_vae,
-    load_vae_file,
-    vae_config,
-)
+from pvvae.pretrained.box import HUB, resolve_vae
+from pvvae.pretrained.runs import check_vae_run, load_published, load_vae, load_vae_file, vae_config
 from pvvae.pretrained.stored_facts import CLASS, header, vae_tensors
-from pvvae.pretrained.vae_folder import WEIGHTS, is_ours, is_published
+from pvvae.pretrained.vae_folder import WEIGHTS, is_ours
 from pvvae.pretrained.weight_files import fill, model_folder
 from pvvae.run.folder import is_run, run_of
 from pvvae.run.run import RunConfig
 
-# --- Resolving the short ways to name a peer: a name, a config file, a folder or a hub model.
+# --- Names of peers
 
 ConfigT = TypeVar("ConfigT")
 
-SHIPPED = ROOT / "peers"
+PEER_CONFIGS = ROOT / "peers"
 YAML = (".yaml", ".yml")
 
 
@@ -57,7 +54,7 @@ def peer_of(source: str | Path) -> PeerConfig | None:
         return _with_published_weights(_of_file(find_config(path)))
     if path.name != name or ":" in name or path.exists():
         return None
-    if (shipped := SHIPPED / f"{name}.yaml").is_file():
+    if (shipped := PEER_CONFIGS / f"{name}.yaml").is_file():
         return _with_published_weights(_of_file(shipped))
     if name in registry.names(PeerConfig):
         peer = codec.decode(PeerConfig, {"name": name}, "vae")
@@ -67,7 +64,7 @@ def peer_of(source: str | Path) -> PeerConfig | None:
 
 def peer_names() -> list[str]:
     """The names of the shipped peers, which :func:`peer_of` resolves."""
-    return sorted(path.stem for path in SHIPPED.glob("*.yaml"))
+    return sorted(path.stem for path in PEER_CONFIGS.glob("*.yaml"))
 
 
 def with_peers(config: ConfigT) -> ConfigT:
@@ -115,7 +112,7 @@ def _of_file(path: Path) -> PeerConfig:
 
 def _with_published_weights(peer: PeerConfig) -> PeerConfig:
     """Use the publisher's weights on the hub if the shipped config's default folder is absent."""
-    shipped = SHIPPED / f"{peer.name}.yaml"
+    shipped = PEER_CONFIGS / f"{peer.name}.yaml"
     if not (peer.published and peer.weights and shipped.is_file()) or Path(peer.weights).exists():
         return peer
     is_default = peer.weights == codec.read_yaml(shipped)["vae"]["weights"]
@@ -131,9 +128,8 @@ def _of_diffusers(name: str) -> PeerConfig | None:
     if found is None or found == CLASS or "denoiser" in config:  # the last is an exported denoiser
         return None
     if place.on_hub:
-        is_named_directly = name.partition("@")[0] == f"{HUB}{place.root}/{place.subfolder}".strip(
-            "/"
-        )
+        full_name = f"{HUB}{place.root}/{place.subfolder}".strip("/")
+        is_named_directly = name.partition("@")[0] == full_name
     else:
         is_named_directly = not place.subfolder and Path(name, WEIGHTS).is_file()
         name = str(Path(place.root, place.subfolder))
@@ -142,15 +138,11 @@ def _of_diffusers(name: str) -> PeerConfig | None:
     return codec.decode(PeerConfig, {"name": "diffusers", "weights": name}, "vae")
 
 
-# --- Where a stage's VAE comes from: a run, the box, a peer, or another project's weights.
+# --- Opening a VAE
 
 
 def check_trained(vae: str | PeerConfig) -> None:
-    """Refuse a peer with random weights: nothing that it makes says anything.
-
-    Raises:
-        ConfigError: in one line.
-    """
+    """Raise ConfigError for a peer with random weights, whose scores would be meaningless."""
     if isinstance(vae, PeerConfig) and vae.weights is None:
         raise ConfigError(
             f"vae.weights: null means random weights, whose quality is not measured; name the "
@@ -178,7 +170,7 @@ def open_vae(vae: str | PeerConfig) -> PredictiveVAE:
 
 
 def bare_backbone(run: Path | PeerConfig) -> Backbone:
-    """The network of a run's VAE on the meta device: what clips it takes, before weights are read.
+    """Build a VAE's backbone on the meta device, to check clip shapes without reading weights.
 
     Raises:
         ConfigError: if the run holds no VAE.
@@ -205,7 +197,7 @@ def fresh_vae(vae: str | PeerConfig) -> PredictiveVAE:
         with said_of("vae"):
             backbone = vae.untrained().build()
         made = PredictiveVAE(backbone, pad="gaussian")
-    elif is_published(vae_path(vae)):
+    elif resolve_vae(vae)[0] == "export":
         made = load_vae(Path(vae))
     else:
         config, pad = vae_config(Path(vae))
@@ -230,19 +222,18 @@ def check_foreign(backbone: BackboneConfig, path: Path) -> None:
             empty = {name: torch.empty(shape, device="meta") for name, shape in shapes.items()}
             with said_of("init"):
                 backbone.from_single_file(empty, where=path)
-        return  # what is in another file is told when it is read
+        return  # other files are checked when they are read
     if not path.is_dir():
         raise ConfigError(f"init: {path}: no such file")
     if is_ours(path):
-        check_published(backbone, path)
+        check_vae_run(backbone, path)
         return
     with said_of("init"):
         backbone.check_pretrained(path)
 
 
 def load_foreign(vae: PredictiveVAE, backbone: BackboneConfig, path: Path) -> None:
-    """Fill ``vae`` with a file's or a published folder's weights, or its backbone with a folder's
-    of others (the pad stays fresh).
+    """Fill ``vae`` from a file or a folder. Another project's folder leaves the pad unchanged.
 
     Raises:
         ConfigError: if they do not fit.
@@ -260,7 +251,7 @@ def load_foreign(vae: PredictiveVAE, backbone: BackboneConfig, path: Path) -> No
         vae.backbone.load_state_dict(backbone.pretrained(path))
 
 
-# --- Base of the configs of stages that send clips through a trained VAE.
+# --- The base config of stages that use a trained VAE
 
 
 @dataclass(frozen=True, kw_only=True)
