@@ -5,7 +5,7 @@ import re
 import sys
 from pathlib import Path
 
-from pvvae.config.codec import ROOT
+from pvvae.config.codec import SHIPPED_CONFIGS
 
 SUPERSEDED = re.compile(r"# Superseded by (configs/\S+\.yaml)\.")
 """How the first line of a superseded config begins."""
@@ -13,7 +13,7 @@ SUPERSEDED = re.compile(r"# Superseded by (configs/\S+\.yaml)\.")
 
 def config_named(name: str) -> Path:
     """The config that the user named. Outside the project, ``configs/…`` means a shipped one."""
-    path, shipped = Path(name), ROOT.parent / name
+    path, shipped = Path(name), SHIPPED_CONFIGS.parent / name
     return shipped if not path.exists() and shipped.is_file() else path
 
 
@@ -25,18 +25,18 @@ def as_typed(path: Path) -> str:
 
 def short_name(path: Path) -> str:
     """The shortest name by which ``pvvae`` finds a shipped config."""
-    name = str(path.relative_to(ROOT.parent))
+    name = str(path.relative_to(SHIPPED_CONFIGS.parent))
     return name if config_named(name) == path else as_typed(path)
 
 
 def typed_name(path: Path) -> str:
     """Any config as one would type it for a command of ``pvvae``."""
-    return short_name(path) if path.is_relative_to(ROOT) else str(path)
+    return short_name(path) if path.is_relative_to(SHIPPED_CONFIGS) else str(path)
 
 
 def successor(path: Path) -> str | None:
     """The config that supersedes a shipped one; None for current configs and the user's own."""
-    if not path.is_file() or not path.resolve().is_relative_to(ROOT.resolve()):
+    if not path.is_file() or not path.resolve().is_relative_to(SHIPPED_CONFIGS.resolve()):
         return None
     found = SUPERSEDED.match(path.read_text())
     return found[1] if found else None

@@ -5,7 +5,7 @@ import functools
 from launchers.commands.training.configs import runnable_configs
 from launchers.studies.request import read
 from pvvae import config as codec
-from pvvae.config.codec import ROOT
+from pvvae.config.codec import SHIPPED_CONFIGS
 from pvvae.denoiser.config import DenoiserTrainingConfig
 from pvvae.vae.config import VAETrainingConfig
 from stages import program
@@ -21,7 +21,9 @@ def trains(stage):
 
 @functools.cache
 def _files():
-    return {str(path.relative_to(ROOT)): codec.read_yaml(path) for path in runnable_configs()}
+    return {
+        str(path.relative_to(SHIPPED_CONFIGS)): codec.read_yaml(path) for path in runnable_configs()
+    }
 
 
 def training_files():
@@ -37,7 +39,7 @@ def study_files():
 def training_runs(name):
     """The resolved config of a training file, or those of a study's training runs."""
     if name not in study_files():
-        return [program.resolved(program.load(ROOT / name, [])[1])]
-    cells = read(ROOT / name, [], seeds=[0], only=None).expansion.cells
+        return [program.resolved(program.load(SHIPPED_CONFIGS / name, [])[1])]
+    cells = read(SHIPPED_CONFIGS / name, [], seeds=[0], only=None).expansion.cells
     runs = {task.address: task.plain for cell in cells for task in cell.runs.values()}
     return [program.spelled_out(plain) for plain in runs.values() if trains(plain.get("stage"))]

@@ -14,7 +14,7 @@ from launchers.recipe.overfit import JUDGED
 from launchers.tables.generation import GenerationTable
 from launchers.tables.reconstruction import ReconstructionTable
 from pvvae import config as codec
-from pvvae.config.codec import ROOT
+from pvvae.config.codec import SHIPPED_CONFIGS
 from pvvae.pretrained import box as box_module
 from pvvae.workflows.report.tables.paper import ROWS, Kind
 from stages import program
@@ -41,7 +41,7 @@ OF_TABLES = {
 """Stages that a table or a study runs, with keys of its own."""
 OTHERS = ("weights/", "box:")
 """Where shipped configs expect the weights of others, and those that came with the project."""
-NAMES = [str(path.relative_to(ROOT)) for path in STAGES]
+NAMES = [str(path.relative_to(SHIPPED_CONFIGS)) for path in STAGES]
 
 
 @pytest.fixture(autouse=True, scope="module")
@@ -55,7 +55,7 @@ def _box(tmp_path_factory: pytest.TempPathFactory) -> Iterator[None]:
 
 @functools.cache
 def load(name: str) -> Any:
-    return program.load(ROOT / name, [])[1]
+    return program.load(SHIPPED_CONFIGS / name, [])[1]
 
 
 @pytest.mark.parametrize("name", NAMES)
@@ -66,7 +66,7 @@ def test_a_shipped_config_loads(name: str) -> None:
 
 @pytest.mark.parametrize("name", NAMES)
 def test_a_shipped_config_opens_with_what_it_is(name: str) -> None:
-    assert (ROOT / name).read_text().startswith("# ")
+    assert (SHIPPED_CONFIGS / name).read_text().startswith("# ")
 
 
 def test_no_two_configs_share_a_run_folder() -> None:
@@ -104,24 +104,24 @@ def test_a_stage_of_tables_has_a_config_that_they_share(stage: str) -> None:
         words = ["run=runs/here"]
     if stage == "evaluate_overfit":
         words += [f"{key}=runs/{key}" for key in ("picked", *JUDGED)]
-    _, config = program.load(ROOT / "shared" / f"{stage}.yaml", words)
+    _, config = program.load(SHIPPED_CONFIGS / "shared" / f"{stage}.yaml", words)
     assert program.resolved(config)["stage"] == stage
 
 
-@pytest.mark.parametrize("path", TABLES, ids=lambda path: str(path.relative_to(ROOT)))
+@pytest.mark.parametrize("path", TABLES, ids=lambda path: str(path.relative_to(SHIPPED_CONFIGS)))
 def test_a_table_opens_with_what_it_is_and_decodes(path: Path) -> None:
     assert path.read_text().startswith("# Table ")
     plain = codec.read_yaml(path)
     target = ReconstructionTable if "clips" in plain else GenerationTable
     table = codec.decode(target, plain)
     for subject in table.subjects:
-        assert subject.config is None or (ROOT.parent / subject.config).is_file()
+        assert subject.config is None or (SHIPPED_CONFIGS.parent / subject.config).is_file()
 
 
 def test_the_paper_s_tables_are_at_the_paper_s_size() -> None:
     """Section 4.1, and the order of both tables' rows."""
-    two = codec.decode(ReconstructionTable, codec.read_yaml(ROOT / "tables/table2.yaml"))
-    one = codec.decode(GenerationTable, codec.read_yaml(ROOT / "tables/table1.yaml"))
+    two = codec.decode(ReconstructionTable, codec.read_yaml(SHIPPED_CONFIGS / "tables/table2.yaml"))
+    one = codec.decode(GenerationTable, codec.read_yaml(SHIPPED_CONFIGS / "tables/table1.yaml"))
     assert (two.num, two.frames, two.sizes, one.num, one.size) == (2048, 17, (256, 512), 2048, 256)
     for table in (one, two):
         assert table.speed is not None
@@ -144,24 +144,24 @@ def head(path: Path) -> str:
 def test_a_config_of_paper_size_opens_with_the_number_that_it_must_reach() -> None:
     rows = {row.name: row.figures for row in ROWS["generation"]}
     rebuilt = {row.name: row.figures for row in ROWS["reconstruction"]}
-    table = codec.decode(GenerationTable, codec.read_yaml(ROOT / "tables/table1.yaml"))
+    table = codec.decode(GenerationTable, codec.read_yaml(SHIPPED_CONFIGS / "tables/table1.yaml"))
     for subject in table.subjects:
         if subject.config is not None:
-            words = head(ROOT.parent / subject.config)
+            words = head(SHIPPED_CONFIGS.parent / subject.config)
             for value in (*rows[subject.name][:5], *rebuilt[subject.name][:2]):
                 assert f"{value:.2f}" in words, (subject.name, value)
     ours = {"cnn": rows["PV-VAE"][0], "vit": 178.86}  # Tables 1 and 7
     for backbone, fvd in ours.items():
-        for path in (ROOT / backbone).glob("*.yaml"):
+        for path in (SHIPPED_CONFIGS / backbone).glob("*.yaml"):
             if path.stem not in ("backbone", "predictive", "decoder_finetune"):
                 known = (f"FVD {fvd:.2f}", "rFVD")
                 assert any(word in head(path) for word in known), path
-    for path in (ROOT / "realestate10k").glob("*.yaml"):
+    for path in (SHIPPED_CONFIGS / "realestate10k").glob("*.yaml"):
         assert f"FVD {rows['PV-VAE'][3]:.2f}" in head(path), path
 
 
 def test_a_study_of_paper_size_opens_with_the_numbers_that_the_paper_has_for_it() -> None:
-    for path in (ROOT / "studies").glob("*.yaml"):
+    for path in (SHIPPED_CONFIGS / "studies").glob("*.yaml"):
         for arm, figures in codec.read_yaml(path).get("paper", {}).items():
             first = next(iter(figures.values()))
             assert f"{first:.2f}" in head(path) or str(first) in head(path), (path, arm)
@@ -180,7 +180,7 @@ def test_a_study_of_paper_size_opens_with_the_numbers_that_the_paper_has_for_it(
 def test_a_study_of_a_table_has_every_row_and_column_that_the_paper_prints(
     table: int, columns: str
 ) -> None:
-    plain = codec.read_yaml(ROOT / f"studies/table{table}.yaml")
+    plain = codec.read_yaml(SHIPPED_CONFIGS / f"studies/table{table}.yaml")
     (arms,) = plain["factors"].values()
     assert list(plain["paper"]) == list(arms)
     for figures in plain["paper"].values():
@@ -237,4 +237,4 @@ def test_a_pipeline_names_configs_that_exist() -> None:
     for path in pipelines:
         for command in yaml.safe_load(path.read_text())["commands"]:
             files = [word for word in command.split() if word.endswith(".yaml")]
-            assert all((ROOT.parent / file).is_file() for file in files), command
+            assert all((SHIPPED_CONFIGS.parent / file).is_file() for file in files), command

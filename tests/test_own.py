@@ -5,7 +5,7 @@ from dataclasses import replace
 
 import pytest
 
-from pvvae.training.monitoring.throughput import DEVICES, device_named, usable
+from pvvae.training.monitoring.throughput import DEVICES, device_named, usable_memory
 from pvvae.workflows.plan import FRACTION
 from pvvae.workflows.plan.counting import memory_of
 from pvvae.workflows.plan.plan import Machines, make_plan
@@ -60,7 +60,7 @@ def test_a_config_fits_its_gpu(name: str) -> None:
         )
         for processes in (1, 8)  # more of them share the states
     }
-    assert needed + max(lasting.values()) <= usable(DEVICES[GPUS[name]])
+    assert needed + max(lasting.values()) <= usable_memory(DEVICES[GPUS[name]])
     said = f"{(needed + lasting[1]) / 2**30:.0f} GiB"
     assert f"`pvvae plan` finds {said}" in (CONFIGS / f"own/{name}.yaml").read_text()
     rows = [line for line in MANUAL.splitlines() if line.startswith(f"| `{name}.yaml` |")]
@@ -70,7 +70,7 @@ def test_a_config_fits_its_gpu(name: str) -> None:
 @pytest.mark.parametrize("name", re.findall(r"^\| `([\w.]+)\.yaml` \|", MANUAL, re.M))
 def test_the_manual_times_a_config_on_a_gpu_that_it_fits(name: str) -> None:
     (gpu,) = [gpu for config, _, gpu, _ in TIMED if config == name]
-    assert usable(device_named(gpu.lower())) >= usable(DEVICES[GPUS[name]])
+    assert usable_memory(device_named(gpu.lower())) >= usable_memory(DEVICES[GPUS[name]])
 
 
 @pytest.mark.matrix

@@ -14,7 +14,7 @@ import torch
 
 # --- xformers
 
-DISTRIBUTION = "nvidia-cuda-runtime-cu12"
+CUDA_RUNTIME_DISTRIBUTION = "nvidia-cuda-runtime-cu12"
 CUDA_RUNTIME_LIBRARY = "nvidia/cuda_runtime/lib/libcudart.so.12"
 
 
@@ -28,7 +28,11 @@ def load_for_xformers() -> None:
     with contextlib.suppress(importlib.metadata.PackageNotFoundError, OSError):
         importlib.metadata.distribution("xformers")
         ctypes.CDLL(
-            str(importlib.metadata.distribution(DISTRIBUTION).locate_file(CUDA_RUNTIME_LIBRARY))
+            str(
+                importlib.metadata.distribution(CUDA_RUNTIME_DISTRIBUTION).locate_file(
+                    CUDA_RUNTIME_LIBRARY
+                )
+            )
         )
 
 

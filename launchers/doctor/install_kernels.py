@@ -78,7 +78,7 @@ VERSIONS = {"flash-attn-4": "4.0.0b43", "flash-attn": "2.8.3.post2", "xformers":
 COMPANIONS = {
     "flash-attn-4": {"nvidia-cutlass-dsl": "4.9.0", "quack-kernels": "0.6.5"},
     "flash-attn": {},
-    "xformers": {packages.DISTRIBUTION: "12.9.79"},
+    "xformers": {packages.CUDA_RUNTIME_DISTRIBUTION: "12.9.79"},
 }
 """What is pinned with each: version 4's compiler, and the CUDA runtime that xformers links to."""
 NO_CXX17_FROM = "2.14"

@@ -20,7 +20,7 @@ from launchers.jobs.local import check_machines, explain, run_to_end
 from launchers.jobs.single import is_single, run_single
 from launchers.shipped_configs import as_typed
 from pvvae import config as codec
-from pvvae.config.codec import ROOT
+from pvvae.config.codec import SHIPPED_CONFIGS
 from pvvae.config.overrides import write_override
 from pvvae.errors import ConfigError
 from pvvae.launch import python_module
@@ -200,7 +200,7 @@ def shared_stage(
 ) -> StageCommand:
     """A stage from its config under configs/shared, in the run folder ``run``."""
     return StageCommand(
-        config=ROOT / "shared" / f"{stage}.yaml",
+        config=SHIPPED_CONFIGS / "shared" / f"{stage}.yaml",
         sets={"run": str(run), **sets},
         processes=processes,
     )

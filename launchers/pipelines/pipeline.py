@@ -50,8 +50,7 @@ from pvvae.run.folder import is_finished
 from pvvae.run.outdated import why_outdated
 from pvvae.run.processes import STOPPED
 from pvvae.run.progress import LOG, PLACE, log_line
-from pvvae.workflows.study.runs.journal import FILE as JOURNAL
-from pvvae.workflows.study.runs.journal import Attempt, Journal
+from pvvae.workflows.study.runs.journal import JOURNAL, Attempt, Journal
 from stages import program
 
 

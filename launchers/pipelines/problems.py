@@ -44,7 +44,7 @@ from pvvae.run.folder import checkpoint_folders
 from pvvae.run.inputs import inputs_of
 from pvvae.run.outdated import NEEDLESS_LATER
 from pvvae.run.resume import check_latents_current
-from pvvae.training.monitoring.throughput import DEVICES, usable
+from pvvae.training.monitoring.throughput import DEVICES, usable_memory
 from pvvae.vae.config import VAETrainingConfig
 from pvvae.workflows.evaluate.judges import MOTION
 from pvvae.workflows.plan.loader import TOLERATED
@@ -396,13 +396,13 @@ def memory_problems(job: JobCost, place: Place) -> Iterator[Problem]:
     remedy = "choose a smaller size or batch"
     if job.cost.zero_stage is not None:
         remedy += ", or engine.activation_checkpointing=all; `pvvae plan` shows what fits"
-    if device is not None and needed > usable(device):
+    if device is not None and needed > usable_memory(device):
         # Devices are listed in GB, as they are sold, and have about as many GiB.
         whole = device.memory if place.slurm is None else device.memory * 2**30 / 1e9
         which = "the GPU" if place.slurm is None else f"an {device.name}"
         yield Problem(
             f"{name}: needs {gib(needed)} on each GPU, and {which} has "
-            f"{gib(usable(device))} for tensors; {remedy}",
+            f"{gib(usable_memory(device))} for tensors; {remedy}",
             is_certain=place.is_known and needed > whole,
         )
     host = job.processes * (job.cost.host_memory + (needed if device is None else 0))

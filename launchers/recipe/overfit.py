@@ -12,7 +12,7 @@ from launchers.recipe.optimizer import PAPERS
 from launchers.recipe.recipe import PREPARE, Recipe, apply_recipe
 from launchers.recipe.sizes import read_size
 from pvvae.config import read_overrides
-from pvvae.config.codec import ROOT
+from pvvae.config.codec import SHIPPED_CONFIGS
 from pvvae.config.overrides import dotted
 from pvvae.errors import ConfigError
 from pvvae.run.interface import Output
@@ -36,7 +36,7 @@ def for_optimizer(variables: Mapping[str, str], keys: Mapping[str, Any]) -> dict
     """The variables, with AdamW's own rates, steps and folder if the test is to use AdamW."""
     name = keys.get("optimizer.name", variables.get("optimizer"))
     if (variables.get("size"), name) == ("overfit", PAPERS):
-        return {**variables, "size": str(ROOT / "sizes" / f"overfit_{PAPERS}.yaml")}
+        return {**variables, "size": str(SHIPPED_CONFIGS / "sizes" / f"overfit_{PAPERS}.yaml")}
     return dict(variables)
 
 
@@ -96,7 +96,7 @@ def _longer(stage: Stage) -> Stage:
 
 
 def _shared(kind: str, sets: Mapping[str, Any]) -> Stage:
-    return Stage(ROOT / "shared" / f"{kind}.yaml", sets)
+    return Stage(SHIPPED_CONFIGS / "shared" / f"{kind}.yaml", sets)
 
 
 def _source_keys(variables: Mapping[str, str]) -> dict[str, Any]:

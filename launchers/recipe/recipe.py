@@ -45,7 +45,7 @@ from launchers.recipe.sizes import (
 )
 from pvvae import config as codec
 from pvvae.config import read_overrides
-from pvvae.config.codec import ROOT, find_config
+from pvvae.config.codec import SHIPPED_CONFIGS, find_config
 from pvvae.config.overrides import dotted
 from pvvae.data.video.crops import ENLARGEMENT
 from pvvae.errors import ConfigError, quoted, said_of
@@ -305,7 +305,11 @@ def _with_text(stage: Stage, size: Size) -> Stage:
 
 def _backbone_sets(backbone: str) -> dict[str, Any]:
     """The network of a YAML file, and the plugins that register it."""
-    path = ROOT / backbone / "backbone.yaml" if backbone in NETWORKS else find_config(backbone)
+    path = (
+        SHIPPED_CONFIGS / backbone / "backbone.yaml"
+        if backbone in NETWORKS
+        else find_config(backbone)
+    )
     if not path.is_file():
         raise ConfigError(
             f"backbone: must be {', '.join(NETWORKS)}, or a YAML file like "

@@ -7,7 +7,7 @@ from typing import Any, Literal
 from arch.ranges import Count, Share
 from launchers.recipe.keys import Stage, keys_for
 from pvvae import config as codec
-from pvvae.config.codec import ROOT, find_config
+from pvvae.config.codec import SHIPPED_CONFIGS, find_config
 from pvvae.config.overrides import dotted
 from pvvae.errors import ConfigError, quoted
 
@@ -76,7 +76,7 @@ def read_size(name: str) -> Size:
     Raises:
         ConfigError: if there is no such size, or its file has a wrong key.
     """
-    path = ROOT / "sizes" / f"{name}.yaml" if name in SHIPPED else find_config(name)
+    path = SHIPPED_CONFIGS / "sizes" / f"{name}.yaml" if name in SHIPPED else find_config(name)
     if not (path.suffix in (".yaml", ".yml") and path.is_file()):
         raise ConfigError(
             f"size: must be one of {', '.join(SHIPPED)}, or a YAML file like those in "

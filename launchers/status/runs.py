@@ -21,10 +21,9 @@ from pvvae.run.completeness import lost_file, lost_weights
 from pvvae.run.declarations import stage_order
 from pvvae.run.folder import NewestMetrics, is_finished, read_config, runs_below
 from pvvae.run.outdated import why_outdated
-from pvvae.run.progress import FILE, ItemProgress
+from pvvae.run.progress import PROGRESS_FILE, ItemProgress
 from pvvae.workflows.study.outcomes import is_any_complete
-from pvvae.workflows.study.runs.journal import FILE as JOURNAL
-from pvvae.workflows.study.runs.journal import Attempt, Journal
+from pvvae.workflows.study.runs.journal import JOURNAL, Attempt, Journal
 
 ReadConfig = Callable[[Path], dict[str, Any]]
 KEYS = re.compile(r"^(stage|steps): (\w+)$", re.MULTILINE)
@@ -285,7 +284,7 @@ def _state(run: Path, job: str | None, queue: Mapping[str, Queued]) -> str:
 
 def _quiet(run: Path) -> str:
     """For how long a run has written nothing, if that is long."""
-    files = [path for name in ("metrics.jsonl", FILE) if (path := run / name).exists()]
+    files = [path for name in ("metrics.jsonl", PROGRESS_FILE) if (path := run / name).exists()]
     seconds = time.time() - max((path.stat().st_mtime for path in files), default=time.time())
     return f", quiet for {hours(seconds)}" if seconds > QUIET else ""
 

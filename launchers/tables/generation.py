@@ -31,7 +31,7 @@ from pvvae.data.latents.clip_timing import comparable_sets
 from pvvae.errors import ConfigError
 from pvvae.metrics.weight_catalog import C3D_MEAN, C3D_UCF101
 from pvvae.run.folder import is_run, read_config
-from pvvae.workflows.evaluate.clip_set import FILE as MANIFEST
+from pvvae.workflows.evaluate.clip_set import MANIFEST
 from pvvae.workflows.report.tables.comparison_figure import SampleFigure
 
 # --- Training a row's VAE and Latte

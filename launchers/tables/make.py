@@ -37,8 +37,8 @@ from pvvae.workflows.report.paper_tables import TableSubject, write_tables
 from pvvae.workflows.report.tables.comparison_figure import (
     TEXT,
     Band,
-    BarPlace,
     FigureConfig,
+    FigureCrop,
     SampleFigure,
     draw_figure,
 )
@@ -106,7 +106,7 @@ def _bands(what: str, clips: Sequence[Frames | None], crops: dict[int, Crops]) -
     ]
 
 
-def _by_frame(crops: Sequence[BarPlace], clip: int | str) -> dict[int, Crops]:
+def _by_frame(crops: Sequence[FigureCrop], clip: int | str) -> dict[int, Crops]:
     found: dict[int, Crops] = {}
     for number, frame, top, left, side in crops:
         if number == clip:

@@ -18,7 +18,7 @@ from launchers.tables.plan import (
     open_subject,
 )
 from pvvae.errors import ConfigError
-from pvvae.workflows.evaluate.clip_set import FILE as MANIFEST
+from pvvae.workflows.evaluate.clip_set import MANIFEST
 from pvvae.workflows.report.tables.comparison_figure import FigureConfig, check_inside
 
 

@@ -48,7 +48,7 @@ from pvvae.user_values import as_uint8, whole_number
 
 # --- The streaming state of tiles
 
-IN_MEMORY = 2**27
+MAX_PAST_BYTES = 2**27
 """Bytes of pasts that a CPU keeps in memory. Ours: a small network needs no file at 720p."""
 
 
@@ -111,7 +111,7 @@ class TilePasts:
 
     def _has_room(self) -> bool:
         if self._device.type != "cuda":
-            return self._bytes <= IN_MEMORY
+            return self._bytes <= MAX_PAST_BYTES
         if self._gpu_bytes is not None:
             return self._bytes <= self._gpu_bytes
         # A GPU would wait for the disk, so it keeps what fits into half of its memory.

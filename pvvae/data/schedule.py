@@ -112,7 +112,7 @@ class GroupBatch(NamedTuple):
 
 
 @lru_cache(maxsize=256)
-def deal(
+def assign_batches(
     micro_batches: tuple[MicroBatchSize, ...], *, sp_groups: int, mixed: bool
 ) -> tuple[GroupBatch, ...]:
     """Assign a step's clips to n sequence-parallel groups: group i gets batches i, i + n, ...
@@ -308,7 +308,7 @@ class Schedule:
     ) -> MicroBatchDraw:
         """Batch number ``micro_batch`` of ``step``, when ``sp_groups`` groups share the step.
 
-        Group i of n has the batches i, i + n, ...; see :func:`deal`.
+        Group i of n has the batches i, i + n, ...; see :func:`assign_batches`.
 
         Each rollback keeps the shapes, but moves to unused positions, and so to other clips and
         other random draws.
@@ -339,7 +339,7 @@ class Schedule:
     def _batches_of(self, step: int, sp_groups: int) -> tuple[GroupBatch, ...]:
         """The batches of all sequence-parallel groups."""
         micro_batches = tuple(self._shapes[i] for i in self._choices[step].tolist())
-        return deal(micro_batches, sp_groups=sp_groups, mixed=self._mixed)
+        return assign_batches(micro_batches, sp_groups=sp_groups, mixed=self._mixed)
 
     @property
     def drawn(self) -> int:

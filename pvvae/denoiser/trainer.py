@@ -24,7 +24,7 @@ from pvvae.denoiser.given_latents import leaking_backbone, with_encoded_prefixes
 from pvvae.denoiser.loss import FLOW, Noised, denoising_losses, with_terms
 from pvvae.denoiser.rectified_flow import TIME_LAWS, drop_labels, shift_of, shifted
 from pvvae.denoiser.validation import SampleFVD, steps_to_fvd
-from pvvae.distributed.collectives import once
+from pvvae.distributed.collectives import divide_by_sp_size
 from pvvae.distributed.micro_batches import (
     items_of_sp_group,
     map_over_sp_groups,
@@ -260,7 +260,7 @@ class DenoiserTrainer:
         if not applied:
             return None
         values = {**logged, "clips": total.new_full((), clips)}
-        return once(values, sp_size=self.config.sequence_parallel)
+        return divide_by_sp_size(values, sp_size=self.config.sequence_parallel)
 
     def _draw_ahead(self, step: int, shape: torch.Size) -> None:
         """Draw the noise of ``step``'s first micro-batch while the GPU runs the backward pass."""

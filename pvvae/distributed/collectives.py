@@ -58,7 +58,7 @@ def barrier() -> None:
         group.barrier()
 
 
-def once(values: Mapping[str, "Tensor"], *, sp_size: int) -> dict[str, "Tensor"]:
+def divide_by_sp_size(values: Mapping[str, "Tensor"], *, sp_size: int) -> dict[str, "Tensor"]:
     """Divide by ``sp_size``, so that a sum over processes counts each micro-batch once.
 
     All processes of a sequence-parallel group hold the same values.
@@ -158,6 +158,6 @@ def alive() -> None:
     _signs = next(_next) + 1
 
 
-def signs() -> int:
+def heartbeat_count() -> int:
     """The number of heartbeats so far."""
     return _signs

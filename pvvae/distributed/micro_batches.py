@@ -22,10 +22,10 @@ def own_micro_batches(micro_batches: int, *, sp_size: int) -> range:
     more and smaller ones, so an index may exceed the configured number.
     """
     sp_group, sp_groups = sp_group_and_count(sp_size)
-    return range(sp_group, turns(micro_batches, sp_groups) * sp_groups, sp_groups)
+    return range(sp_group, accumulation_steps(micro_batches, sp_groups) * sp_groups, sp_groups)
 
 
-def turns(micro_batches: int, sp_groups: int) -> int:
+def accumulation_steps(micro_batches: int, sp_groups: int) -> int:
     """The number of gradient accumulation steps: micro-batches per group, rounded up."""
     return -(-micro_batches // sp_groups)
 

@@ -88,12 +88,12 @@ def _ratio(rows: Tensor) -> float:
     return ours / min(references) if min(references) else math.nan
 
 
-FIRST, LAST = 1, 6
+FLOW_START, FLOW_END = 1, 6
 """The flow is measured between these generated frames, counted from 0."""
 MOVING = 1.0
 """Length, in pixels of the resized frames, above which the true flow counts as motion."""
 EXPLAINED_PROTOCOL = (
-    f"DIS flow (fast preset) at {SIDE}x{SIDE}, from generated frame {FIRST} to {LAST}, where the "
+    f"DIS flow (fast preset) at {SIDE}x{SIDE}, from generated frame {FLOW_START} to {FLOW_END}, where the "
     f"true flow exceeds {MOVING:g} pixel"
 )
 
@@ -102,7 +102,7 @@ def future_flow(futures: Tensor) -> Tensor:
     """Flows (B, SIDE, SIDE, 2) of the frames (B, T, H, W, 3), uint8, after the given ones."""
     flows = []
     for future in futures:
-        first, last = grey_frames(future[[FIRST, LAST]])
+        first, last = grey_frames(future[[FLOW_START, FLOW_END]])
         found: cv2.typing.MatLike = flow_search().calc(first, last, None)  # type: ignore[call-overload]
         flows.append(torch.from_numpy(found))
     return torch.stack(flows)
@@ -117,7 +117,7 @@ def flow_errors(flow: Tensor, truth: Tensor) -> Tensor:
 
 def future_flow_errors(predicted: Tensor, truth: Tensor) -> Tensor | None:
     """:func:`flow_errors` of futures (B, T, H, W, 3), uint8; None if they have too few frames."""
-    if truth.shape[1] <= LAST:
+    if truth.shape[1] <= FLOW_END:
         return None
     return flow_errors(future_flow(predicted), future_flow(truth))
 

@@ -21,7 +21,7 @@ LONGEST_PERIOD = 128
 """Longest whole period in pixels that is tried. A period must also fit twice into the frame."""
 CLEAR_SCORE = 6.0
 """The minimum score of a pattern in the differences between neighbouring pixels."""
-MOST = 0.85
+SHORTER_PERIOD_SHARE = 0.85
 """A shorter period is preferred if it explains this share of what a multiple of it explains."""
 
 
@@ -138,7 +138,7 @@ def _whole_periods(correlation: Floats, height: int, width: int) -> tuple[tuple[
     # A strong harmonic has the best score, but the whole pattern repeats at a multiple of it.
     multiples = np.outer(ys % max(ys[i], 1) == 0, xs % xs[j] == 0)
     sure = np.where(multiples, power - 3 / np.sqrt(pairs / 2) * max(1 - power[i, j], 0), 0)
-    enough = multiples & (power >= MOST * max(sure.max(), power[i, j]))
+    enough = multiples & (power >= SHORTER_PERIOD_SHARE * max(sure.max(), power[i, j]))
     k, m = np.unravel_index(np.where(enough, pairs, 0).argmax(), pairs.shape)
     return (int(ys[k]), int(xs[m])), float(score[i, j])
 

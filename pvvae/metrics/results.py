@@ -17,7 +17,7 @@ from pvvae import formats
 from pvvae.files import write_json
 from pvvae.metrics.weight_catalog import LPIPS_ALEX
 
-LOOKED_AT = "clips/about.json"
+SHOWN_CLIPS_FILE = "clips/about.json"
 """The file that records the step of a training's saved clips, and their observed frames."""
 FILE = "results.json"
 PACKAGES = ("torch", "numpy", "lpips")

@@ -86,7 +86,7 @@ class GroupHang:
         self._rank, self._seconds, self._clock, self._leave = rank, seconds, clock, leave
         self._last, self._signs, self._touched = (
             clock(),
-            collectives.signs(),
+            collectives.heartbeat_count(),
             self._last_heartbeat(),
         )
         self._written = False
@@ -98,7 +98,7 @@ class GroupHang:
         The delay lets the other processes write theirs, since the launcher kills all when one
         exits.
         """
-        signs, touched = collectives.signs(), self._last_heartbeat()
+        signs, touched = collectives.heartbeat_count(), self._last_heartbeat()
         if signs != self._signs:
             with suppress(OSError):  # before the run has its folder there is nothing to tell
                 self._pulse.touch()

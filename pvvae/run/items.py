@@ -17,7 +17,7 @@ from pvvae import distributed
 from pvvae.distributed.micro_batches import sp_group_and_count
 from pvvae.files import write_atomic, write_json
 from pvvae.run.processes import Stopped, stop_asked
-from pvvae.run.progress import FILE, ItemProgress, progress
+from pvvae.run.progress import PROGRESS_FILE, ItemProgress, progress
 from pvvae.run.run import Run
 
 T = TypeVar("T")
@@ -122,7 +122,7 @@ class ResumableItems(Generic[T]):
             begun=self._begun,
             seconds=self._noted - self._start,
         )
-        write_json(self._record.folder / FILE, asdict(standing))
+        write_json(self._record.folder / PROGRESS_FILE, asdict(standing))
 
     def _stop(self) -> NoReturn:
         self._settle()

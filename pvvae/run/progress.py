@@ -117,7 +117,7 @@ def log_line(text: str) -> bool:
 
 # --- The progress file
 
-FILE = "progress.json"
+PROGRESS_FILE = "progress.json"
 """Only ``pvvae status`` reads it. A resumed run looks at which results are on disk instead."""
 
 
@@ -143,7 +143,7 @@ class ItemProgress:
     def read(cls, run: Path) -> "ItemProgress | None":
         """Read a run's progress; None if the file is missing or damaged."""
         try:
-            found = cls(**read_object(run / FILE))  # the codec would import torch
+            found = cls(**read_object(run / PROGRESS_FILE))  # the codec would import torch
         except (ConfigError, TypeError):
             return None
         counts = (found.done, found.total, found.begun)

@@ -20,7 +20,7 @@ from pvvae.metrics.latent_statistics import (
     latent_distance,
     rank_of_scatters,
 )
-from pvvae.metrics.motion import LAST, future_flow_errors
+from pvvae.metrics.motion import FLOW_END, future_flow_errors
 from pvvae.model import PredictiveVAE
 from pvvae.run.folder import is_in_overfitting_test, read_metrics
 
@@ -168,8 +168,8 @@ def motion_line(values: Mapping[str, float], *, run: Path, step: int, withheld: 
     if step:
         return None
     why = (
-        f"it needs {LAST + 1} withheld frames, and held_out.frames leaves {withheld}"
-        if withheld <= LAST
+        f"it needs {FLOW_END + 1} withheld frames, and held_out.frames leaves {withheld}"
+        if withheld <= FLOW_END
         else "nothing moves in the held-out clips"
     )
     return f"validation does not measure the motion that the prediction explains: {why}"

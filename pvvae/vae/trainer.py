@@ -15,7 +15,7 @@ from pvvae.config.reading import expected_form, read_object
 from pvvae.data.clips import ClipBatch
 from pvvae.data.shards.subset import subset_videos
 from pvvae.data.usage import record_data, say_idle
-from pvvae.distributed.collectives import once
+from pvvae.distributed.collectives import divide_by_sp_size
 from pvvae.distributed.micro_batches import own_micro_batches, sp_group_and_count
 from pvvae.engine import Engine, KernelFlags, compile_static, share_clips, step_all_or_none
 from pvvae.pretrained.runs import checkpoint_of
@@ -413,8 +413,8 @@ class VAETrainer:
     def _conclude(self, sums: StepSums) -> dict[str, Tensor]:
         """After an update, record statistics, update LeCAM's averages and return the losses."""
         sp_size = self.config.sequence_parallel
-        losses = once(sums.losses, sp_size=sp_size)
-        self._squares = once(sums.squares, sp_size=sp_size)
+        losses = divide_by_sp_size(sums.losses, sp_size=sp_size)
+        self._squares = divide_by_sp_size(sums.squares, sp_size=sp_size)
         self._moments = torch.stack(sums.moments).sum(0) / sp_size + (
             0.0 if self._moments is None else self._moments
         )

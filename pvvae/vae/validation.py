@@ -24,7 +24,7 @@ from pvvae.metrics.per_frame import to_unit
 from pvvae.metrics.periodicity import as_logged, cheap_measures
 from pvvae.metrics.pixel_errors import flat_frames, frame_psnr, inflation, prediction_error
 from pvvae.metrics.plugins.interface import Metrics, check_metrics
-from pvvae.metrics.results import LOOKED_AT
+from pvvae.metrics.results import SHOWN_CLIPS_FILE
 from pvvae.model import PredictiveVAE
 from pvvae.run.folder import is_in_overfitting_test
 from pvvae.run.progress import say
@@ -199,7 +199,7 @@ class HeldOut:
         if distributed.is_main():
             frames = self.config.frames
             seen = vae.latter_half(frames)[1] if self._predicts and frames > 1 else None
-            write_json(folder / LOOKED_AT, {"step": step, "observed": seen})
+            write_json(folder / SHOWN_CLIPS_FILE, {"step": step, "observed": seen})
             if seen and (line := motion_line(means, run=folder, step=step, withheld=frames - seen)):
                 say(line)
         return means | {"score": means["psnr"]}, video if distributed.is_main() else None

@@ -48,7 +48,7 @@ from pvvae.workflows.evaluate.reconstruction import (
     JUDGE,
     PCA,
     UNTRAINED,
-    Examiner,
+    ReconstructionScorer,
     Summary,
     check_inner_frames,
     summarise,
@@ -281,7 +281,7 @@ def _measure(
     device = distributed.device()
     baseline = distributed.from_main(lambda: _baseline(config, vae, record.folder))
     controls = _controls(config, vae, baseline)
-    examiner = Examiner(
+    examiner = ReconstructionScorer(
         vae,
         predictor,
         device=device,

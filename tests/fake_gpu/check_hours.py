@@ -17,8 +17,8 @@ from torch.utils._pytree import tree_leaves, tree_map_only
 from launchers.recipe import Stage, apply_recipe
 from launchers.recipe.optimizer import with_cheaper_pixels
 from launchers.recipe.sizes import MOST_GPUS
-from pvvae.config.codec import ROOT
-from pvvae.training.monitoring.throughput import DEVICES, usable
+from pvvae.config.codec import SHIPPED_CONFIGS
+from pvvae.training.monitoring.throughput import DEVICES, usable_memory
 from pvvae.workflows.plan import FRACTION
 from pvvae.workflows.plan.counting import flops_in, operators_of
 from pvvae.workflows.plan.floors import OF_PEAK, Limits, Operator, kernel_seconds
@@ -155,8 +155,10 @@ def planned(one, gpus):
 
 def savings(network, kind, monkeypatch):
     """A stage's plan after each saving."""
-    paper = Stage(ROOT / network / f"{kind}.yaml")
-    recipe = apply_recipe([Stage(ROOT / network / "predictive.yaml"), paper], {"recipe": "fast"})
+    paper = Stage(SHIPPED_CONFIGS / network / f"{kind}.yaml")
+    recipe = apply_recipe(
+        [Stage(SHIPPED_CONFIGS / network / "predictive.yaml"), paper], {"recipe": "fast"}
+    )
     fast, gpus = recipe.stages[1], recipe.slurm[MOST_GPUS].get(kind, 16)
     plans = {"the paper's recipe": planned(paper, 16)[1]}
     stage, plan = planned(with_cheaper_pixels(paper), 16)
@@ -166,7 +168,7 @@ def savings(network, kind, monkeypatch):
     plans["fewer GPUs with larger slots"] = plan
     if plan.level != "none":
         stage, plan = planned(fast.with_sets({"engine.activation_checkpointing": "none"}), gpus)
-    assert configured_memory(stage, processes=gpus)[0] <= usable(H800)
+    assert configured_memory(stage, processes=gpus)[0] <= usable_memory(H800)
     plans["no recomputation"] = plan
     kernels, launches = compiled_shares(stage, monkeypatch)
     print(f"{network}/{kind}: compiled, {kernels:.2f} of the time, {launches:.2f} of launches")

@@ -12,12 +12,12 @@ from launchers.pipelines.pipeline import read_pipeline
 from launchers.planned_items import coming_latents
 from launchers.recipe.sizes import LADDER
 from launchers.slurm.nodes import gpus_per_node
-from pvvae.config.codec import ROOT
+from pvvae.config.codec import SHIPPED_CONFIGS
 from pvvae.engine import EngineConfig
 from pvvae.engine.optimizers.muon import MuonConfig
 from pvvae.engine.sharding import Sharding
 from pvvae.engine.update import pending_update
-from pvvae.training.monitoring.throughput import DEVICES, usable
+from pvvae.training.monitoring.throughput import DEVICES, usable_memory
 from pvvae.workflows.plan.plan import Machines
 from pvvae.workflows.plan.stage import stage_of
 from pvvae.workflows.plan.vae_rehearsal import dtype_of
@@ -35,7 +35,7 @@ def test_every_trained_parameter_gets_a_bf16_gradient(name, monkeypatch):
 @functools.cache
 def sized(network, size):
     """A size's pipeline, and the configs of its stages by run folder."""
-    pipeline = read_pipeline(ROOT / network / "pipeline.yaml", [f"size={size}"])
+    pipeline = read_pipeline(SHIPPED_CONFIGS / network / "pipeline.yaml", [f"size={size}"])
     configs = [one.load() for one in pipeline.commands if isinstance(one, StageCommand)]
     return pipeline, {Path(config.run).absolute(): config for config in configs}
 
@@ -59,7 +59,7 @@ def test_every_size_takes_a_step(network, run, size, monkeypatch):
 def test_every_stage_of_every_size_fits_its_gpu(network, size):
     pipeline, configs = sized(network, size)
     device, slurm = place_of(pipeline, slurm=True, dry_run=True).device, pipeline.slurm
-    room = 4 * 2**30 if device is None else usable(device)  # tiny: what any laptop has free
+    room = 4 * 2**30 if device is None else usable_memory(device)  # tiny: what any laptop has free
     machines = Machines(
         nodes=slurm["nodes"],
         gpus=gpus_per_node(slurm),

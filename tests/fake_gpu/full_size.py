@@ -6,7 +6,7 @@ import sys
 
 import torch
 
-from pvvae.config.codec import ROOT
+from pvvae.config.codec import SHIPPED_CONFIGS
 from pvvae.workflows.plan.stage import stage_of
 from stages import program
 from tests.fake_gpu.device import CUDA, move
@@ -52,7 +52,7 @@ def one_for_each_architecture():
 
 def planned(name):
     """The stage as `pvvae plan` builds it: on the meta device, with the engine's precision."""
-    config = program.load(ROOT / name, [])[1]
+    config = program.load(SHIPPED_CONFIGS / name, [])[1]
     frozen = training_runs(name)[0]["stage"] == "decoder_finetune"
     return stage_of(config, freeze_encoder=frozen, processes=1)
 

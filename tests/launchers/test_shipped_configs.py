@@ -10,7 +10,7 @@ from launchers.commands.training.configs import runnable_configs
 from launchers.jobs.command import StageCommand
 from launchers.pipelines import pipeline
 from launchers.shipped_configs import config_named, short_name, successor
-from pvvae.config.codec import ROOT
+from pvvae.config.codec import SHIPPED_CONFIGS
 
 BOX = "configs/own/box.yaml"
 
@@ -19,8 +19,8 @@ def test_a_shipped_config_is_found_away_from_the_project(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     monkeypatch.chdir(tmp_path)
-    assert config_named(BOX) == ROOT / "own/box.yaml"
-    assert short_name(ROOT / "own/box.yaml") == BOX
+    assert config_named(BOX) == SHIPPED_CONFIGS / "own/box.yaml"
+    assert short_name(SHIPPED_CONFIGS / "own/box.yaml") == BOX
     assert cli.main(["train", BOX, "--dry"]) == 0
     assert "run: runs/own/box" in capsys.readouterr().out
 
@@ -32,7 +32,7 @@ def test_a_file_that_is_here_goes_before_the_project_s(
     (tmp_path / "configs/own").mkdir(parents=True)
     (tmp_path / BOX).write_text("stage: predictive\n")
     assert config_named(BOX) == Path(BOX)
-    assert short_name(ROOT / "own/box.yaml") == str(ROOT / "own/box.yaml")
+    assert short_name(SHIPPED_CONFIGS / "own/box.yaml") == str(SHIPPED_CONFIGS / "own/box.yaml")
 
 
 def test_a_name_that_nothing_has_is_left_as_it_was_typed(
@@ -45,10 +45,15 @@ def test_a_name_that_nothing_has_is_left_as_it_was_typed(
 
 
 def test_every_successor_is_a_current_config() -> None:
-    marked = [path for path in ROOT.rglob("*.yaml") if "superseded" in path.read_text().lower()]
-    assert {*(ROOT / "quickstart").rglob("*.yaml"), ROOT / "own/cpu.yaml"} <= set(marked)
+    marked = [
+        path for path in SHIPPED_CONFIGS.rglob("*.yaml") if "superseded" in path.read_text().lower()
+    ]
+    assert {
+        *(SHIPPED_CONFIGS / "quickstart").rglob("*.yaml"),
+        SHIPPED_CONFIGS / "own/cpu.yaml",
+    } <= set(marked)
     current = {path for path in runnable_configs() if successor(path) is None}
-    assert {ROOT.parent / successor(path) for path in marked} <= current
+    assert {SHIPPED_CONFIGS.parent / successor(path) for path in marked} <= current
 
 
 @pytest.mark.parametrize(
@@ -64,7 +69,7 @@ def test_a_superseded_config_names_its_successor_and_still_starts(
     words, named, tmp_path, monkeypatch, capsys
 ) -> None:
     monkeypatch.chdir(tmp_path)
-    Path("copy.yaml").write_text((ROOT / "own/cpu.yaml").read_text())
+    Path("copy.yaml").write_text((SHIPPED_CONFIGS / "own/cpu.yaml").read_text())
     monkeypatch.setattr(StageCommand, "run", lambda command: 7)
     monkeypatch.setattr(pipeline, "run_pipeline", lambda read, before: 7)
     assert cli.main(words) == 7

@@ -7,7 +7,7 @@ import pytest
 
 from launchers import cli
 from launchers.pipelines.pipeline import read_pipeline, run_pipeline
-from pvvae.config.codec import ROOT
+from pvvae.config.codec import SHIPPED_CONFIGS
 from pvvae.config.reading import read_object
 from pvvae.diffusers import PVPipeline
 from pvvae.metrics.score_catalog import BALL_SCORES
@@ -27,7 +27,10 @@ WORDS = (
 def runs(tmp_path_factory, group):
     folder = tmp_path_factory.mktemp("balls")
     with chdir(folder), small_i3d():
-        assert run_pipeline(read_pipeline(ROOT / "vit/pipeline.yaml", WORDS), give=run_here) == 0
+        assert (
+            run_pipeline(read_pipeline(SHIPPED_CONFIGS / "vit/pipeline.yaml", WORDS), give=run_here)
+            == 0
+        )
         yield folder / "runs/vit_mini_balls"
 
 

@@ -8,7 +8,7 @@ import pytest
 
 from launchers import cli
 from launchers.pipelines.pipeline import read_pipeline
-from pvvae.config.codec import ROOT
+from pvvae.config.codec import SHIPPED_CONFIGS
 from pvvae.data.video.video import write_video
 from tests.stages.flat_project import clips, train
 
@@ -34,7 +34,7 @@ def write_videos(*, count=3, frames=40, size=(128, 160), speed=1):
 
 
 def commands():
-    pipeline = read_pipeline(ROOT / "lapped/cpu/pipeline.yaml", ["videos=videos"])
+    pipeline = read_pipeline(SHIPPED_CONFIGS / "lapped/cpu/pipeline.yaml", ["videos=videos"])
     return [list(command.words) for command in pipeline.commands]
 
 
@@ -48,7 +48,7 @@ def test_an_unusual_folder_ends_in_samples(videos, tmp_path, monkeypatch, capsys
     write_videos(**videos)
     for words in commands():
         if words[0] == "train":
-            config = ROOT.parent / words[1]
+            config = SHIPPED_CONFIGS.parent / words[1]
             train(str(config.with_suffix("")), *SHORTER.get(config.stem, []))
         else:
             assert cli.main(words) == 0, capsys.readouterr().err

@@ -14,7 +14,7 @@ import torch
 
 from launchers.jobs.command import StageCommand
 from launchers.pipelines.pipeline import read_pipeline, run_pipeline
-from pvvae.config.codec import ROOT
+from pvvae.config.codec import SHIPPED_CONFIGS
 from pvvae.data.latents.metadata import encoder_digest
 from pvvae.denoiser.latte_latents import latte_scale
 from pvvae.pretrained.runs import load_vae
@@ -24,7 +24,7 @@ from tests.pvvae.metrics.small_i3d import small_i3d
 from tests.stages.short import run_here
 
 pytestmark = [pytest.mark.matrix, pytest.mark.usefixtures("group")]
-PIPELINES = [ROOT / name / "pipeline.yaml" for name in ("cnn", "realestate10k", "vit")]
+PIPELINES = [SHIPPED_CONFIGS / name / "pipeline.yaml" for name in ("cnn", "realestate10k", "vit")]
 """In an order in which none waits for another: RealEstate10K's takes the VAE of ``cnn``."""
 DATA = ("images", "kinetics400", "ucf101", "realestate10k")
 WIDTHS, BLOCKS = [8, 8, 8, 8, 16], [0, 0, 1, 1, 1]

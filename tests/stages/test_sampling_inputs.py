@@ -11,7 +11,7 @@ import yaml
 
 from launchers import cli
 from launchers.commands.using import sample as command
-from pvvae.config.codec import ROOT
+from pvvae.config.codec import SHIPPED_CONFIGS
 from pvvae.data.video.video import write_video
 from pvvae.denoiser import trainer
 from pvvae.denoiser.beginnings import FileBeginnings
@@ -29,7 +29,13 @@ pytestmark = pytest.mark.usefixtures("project")
 
 def train_tube(*words):
     small = ("steps=1", "batch=4", "denoiser.depth=1", "denoiser.width=16")
-    train(str(ROOT / "tube/continuation"), "latents=runs/latents", "run=runs/tube", *small, *words)
+    train(
+        str(SHIPPED_CONFIGS / "tube/continuation"),
+        "latents=runs/latents",
+        "run=runs/tube",
+        *small,
+        *words,
+    )
 
 
 def edit(path, change):

@@ -17,7 +17,7 @@ from safetensors.torch import load_file, save_file
 from launchers import cli
 from launchers.studies.request import read
 from pvvae.config import read_overrides
-from pvvae.config.codec import ROOT
+from pvvae.config.codec import SHIPPED_CONFIGS
 from pvvae.data.latents.captions import CAPTIONS_FILE, latent_captions
 from pvvae.data.latents.shards import LatentDataset
 from pvvae.denoiser.generator import open_generator
@@ -308,7 +308,7 @@ def test_without_text_nothing_needs_transformers(monkeypatch, capsys):
 def test_a_plan_counts_the_attention_to_text_and_the_encoder_without_a_download():
     def planned(*words):
         words = ("denoiser.depth=2", "denoiser.num_classes=0", *words)
-        config = program.load(ROOT / "cnn/latte.yaml", words)[1]
+        config = program.load(SHIPPED_CONFIGS / "cnn/latte.yaml", words)[1]
         flops = micro_batch_counter(config)(MicroBatchWork((1, 5, 16, 16)))
         return flops, stage_of(config, freeze_encoder=False, processes=16).text_bytes
 

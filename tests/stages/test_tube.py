@@ -8,7 +8,7 @@ import pytest
 import torch
 from safetensors.torch import load_file
 
-from pvvae.config.codec import ROOT
+from pvvae.config.codec import SHIPPED_CONFIGS
 from pvvae.data.video.video import write_video
 from pvvae.denoiser.generator import open_generator
 from pvvae.errors import ConfigError
@@ -23,7 +23,7 @@ SMALL = ("latents=runs/latents", "run=runs/tube", "batch=4", "denoiser.width=16"
 
 
 def train_tube(config, *words):
-    train(str(ROOT / "tube" / config), *SMALL, *words)
+    train(str(SHIPPED_CONFIGS / "tube" / config), *SMALL, *words)
 
 
 def test_it_learns_its_classes_and_the_page_opens_with_the_copies(capsys):

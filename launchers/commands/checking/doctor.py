@@ -220,7 +220,7 @@ def _accelerator(arguments: argparse.Namespace) -> int:
     import dataclasses
     import json
 
-    from launchers.lab.gpu_checks.runner import give, named
+    from launchers.lab.gpu_checks.runner import named, run_checks
 
     if arguments.config is not None:
         raise ConfigError("doctor: --accelerator takes no config; give one of them")
@@ -234,7 +234,9 @@ def _accelerator(arguments: argparse.Namespace) -> int:
         )
     checks, results = named(arguments.only), {}
     again = bool(arguments.only)
-    for check, found in give(checks, arguments.results, minutes=arguments.minutes, again=again):
+    for check, found in run_checks(
+        checks, arguments.results, minutes=arguments.minutes, again=again
+    ):
         results[check.name] = found
         if not arguments.json:
             state, what = ("left", check.asks) if found is None else (found.state, found.figure)

@@ -9,7 +9,12 @@ from launchers.arguments import GOES_ON, add_command, in_range, number, rows_and
 from launchers.outputs import add_overwrite, check_ending, check_output
 from pvvae.accelerator import driver_error_line
 from pvvae.errors import ConfigError
-from pvvae.workflows.evaluate.folder_comparison.settings import FIRST16, METRICS, OF_PAIRS, Question
+from pvvae.workflows.evaluate.folder_comparison.settings import (
+    FIRST16,
+    METRICS,
+    OF_PAIRS,
+    ComparisonSettings,
+)
 
 if TYPE_CHECKING:
     from launchers.arguments import Commands
@@ -111,7 +116,7 @@ def add(commands: "Commands") -> None:
 
 
 def _metrics(arguments: argparse.Namespace) -> int:
-    question = Question(
+    question = ComparisonSettings(
         real=arguments.real,
         generated=arguments.generated,
         metrics=tuple(name for name in METRICS if name in arguments.metrics),

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING
 from launchers.arguments import add_command
 from launchers.closing import BOLD, fitted
 from launchers.shipped_configs import short_name, successor
-from pvvae.config.codec import ROOT
+from pvvae.config.codec import SHIPPED_CONFIGS
 from pvvae.errors import ConfigError
 from pvvae.run.declarations import stage_order
 
@@ -79,7 +79,7 @@ def add(commands: "Commands") -> None:
 
 def runnable_configs() -> list[Path]:
     """Shipped YAML files that a command can run: folder by folder, in the order of the method."""
-    files = (path for path in ROOT.rglob("*.yaml") if RUNNABLE.search(path.read_text()))
+    files = (path for path in SHIPPED_CONFIGS.rglob("*.yaml") if RUNNABLE.search(path.read_text()))
     return sorted(files, key=lambda path: (path.parent, stage_order(_stage(path)), _number(path)))
 
 
@@ -104,7 +104,7 @@ def _configs(arguments: argparse.Namespace) -> int:
     if sys.stdout.isatty() and not arguments.word and not arguments.all:
         for way, names in FEATURED.items():
             print(f"{way}:")
-            for path in (ROOT / name for name in names):
+            for path in (SHIPPED_CONFIGS / name for name in names):
                 name = short_name(path)
                 print(fitted(f"  {name:<36} {_title(path)}", state=name, look=BOLD))
         arguments.made, arguments.then = "configs to start with", ("pvvae configs --all",)
@@ -112,9 +112,13 @@ def _configs(arguments: argparse.Namespace) -> int:
     current_first = sorted(runnable_configs(), key=lambda path: successor(path) is not None)
     rows = [(path, _title(path)) for path in current_first]
     word = re.compile(rf"\b{re.escape(arguments.word)}", re.IGNORECASE)
-    found = [(p, t) for p, t in rows if word.search(f"{p.relative_to(ROOT)} {t}")]
+    found = [(p, t) for p, t in rows if word.search(f"{p.relative_to(SHIPPED_CONFIGS)} {t}")]
     if not found:
-        groups = dict.fromkeys(str(p.relative_to(ROOT).parent) for p, _ in rows if p.parent != ROOT)
+        groups = dict.fromkeys(
+            str(p.relative_to(SHIPPED_CONFIGS).parent)
+            for p, _ in rows
+            if p.parent != SHIPPED_CONFIGS
+        )
         raise ConfigError(
             f"configs: no config has {arguments.word!r} in its name or description; folders are "
             f"{', '.join(groups)}"

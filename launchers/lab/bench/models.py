@@ -5,7 +5,7 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from pvvae.config.codec import ROOT
+from pvvae.config.codec import SHIPPED_CONFIGS
 from pvvae.errors import ConfigError, said_of
 from pvvae.run.fingerprints import NAMED
 from pvvae.run.folder import is_run
@@ -60,7 +60,7 @@ def _named(name: str) -> "Callable[[], Backbone]":
     from pvvae.pretrained.vae_folder import is_published
     from pvvae.pretrained.vae_source import peer_names, peer_of
 
-    if (path := ROOT / name / "backbone.yaml").is_file():
+    if (path := SHIPPED_CONFIGS / name / "backbone.yaml").is_file():
         plain = codec.read_yaml(path)["backbone"]
         build: Callable[[], Backbone] = codec.decode(BackboneConfig, plain, "backbone").build
         return build
@@ -68,7 +68,10 @@ def _named(name: str) -> "Callable[[], Backbone]":
         return _peer(peer)
     if name.startswith(NAMED) or is_run(Path(name)) or is_published(Path(name)):
         return vae_config(Path(name))[0].build
-    ours = sorted(str(found.parent.relative_to(ROOT)) for found in ROOT.rglob("backbone.yaml"))
+    ours = sorted(
+        str(found.parent.relative_to(SHIPPED_CONFIGS))
+        for found in SHIPPED_CONFIGS.rglob("backbone.yaml")
+    )
     known = ", ".join([*ours, *peer_names()])
     raise ConfigError(f"--models: no model is called {name!r}; known: {known}")
 

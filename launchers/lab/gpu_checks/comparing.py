@@ -11,7 +11,7 @@ from arch.interface import BackboneConfig, DenoiserConfig
 from launchers.lab.gpu_checks.results import Figure
 from pvvae import config as codec
 from pvvae import distributed
-from pvvae.config.codec import ROOT
+from pvvae.config.codec import SHIPPED_CONFIGS
 from pvvae.workflows.evaluate.timing.rounds import interleaved, timed
 from pvvae.workflows.evaluate.timing.speed import now
 from pvvae.workflows.plan.trials.trial import TIMES
@@ -67,13 +67,13 @@ class NetworkConfig(Protocol[BuiltT]):
 
 def shipped_backbone(name: str) -> BackboneConfig:
     """The backbone of a folder of ``configs``, such as ``tiny/cnn``."""
-    plain = codec.read_yaml(ROOT / name / "backbone.yaml")["backbone"]
+    plain = codec.read_yaml(SHIPPED_CONFIGS / name / "backbone.yaml")["backbone"]
     return codec.decode(BackboneConfig, plain, "backbone")
 
 
 def shipped_denoiser(name: str) -> DenoiserConfig:
     """The denoiser of a folder of ``configs``, such as ``tiny/latte``."""
-    plain = codec.read_yaml(ROOT / name / "denoiser.yaml")["denoiser"]
+    plain = codec.read_yaml(SHIPPED_CONFIGS / name / "denoiser.yaml")["denoiser"]
     return codec.decode(DenoiserConfig, plain, "denoiser")
 
 

@@ -58,7 +58,7 @@ def named(names: list[str]) -> tuple[GpuCheck, ...]:
     return tuple(check for check in CHECKS if not names or check.name in names)
 
 
-def give(
+def run_checks(
     checks: Sequence[GpuCheck], results: Path, *, minutes: float, again: bool = False
 ) -> Iterator[tuple[GpuCheck, CheckResult | None]]:
     """Yield each check with its stored or new result, or with None once time has run out.

@@ -20,7 +20,7 @@ from launchers.tuning.group import Group
 from launchers.tuning.search import trials_of
 from launchers.tuning.worker import NO_MEMORY
 from pvvae import distributed
-from pvvae.config.codec import ROOT
+from pvvae.config.codec import SHIPPED_CONFIGS
 from pvvae.data.clips import SentClips, one_ahead
 from pvvae.data.video.pixels import to_pixels
 from pvvae.denoiser.config import DenoiserTrainingConfig
@@ -150,7 +150,7 @@ def steps_of(name: str, *overrides: str) -> Iterator[Figure]:
     Raises:
         ConfigError: if there were none, or their losses were not finite.
     """
-    divisor, found = largest(partial(stage_steps, ROOT / f"{name}.yaml", overrides))
+    divisor, found = largest(partial(stage_steps, SHIPPED_CONFIGS / f"{name}.yaml", overrides))
     yield from figures(name, divisor, found)
 
 

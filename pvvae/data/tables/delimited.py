@@ -10,7 +10,7 @@ from itertools import chain, islice, zip_longest
 from pathlib import Path
 
 from pvvae.data.tables.row import Row, RowFormError, side
-from pvvae.data.tables.text import KNOWN, folded, role_in, text_lines
+from pvvae.data.tables.text import COLUMN_NAMES, folded, role_in, text_lines
 from pvvae.data.video.clip_files import NPY
 from pvvae.data.video.images import IMAGE_SUFFIXES
 from pvvae.data.video.video import VIDEO_SUFFIXES
@@ -66,7 +66,7 @@ def delimited_rows(
     Raises:
         ConfigError: naming the first row that cannot be split into its columns.
     """
-    known = set(map(folded, chain(wanted, *KNOWN.values())))
+    known = set(map(folded, chain(wanted, *COLUMN_NAMES.values())))
     csv.field_size_limit(max(csv.field_size_limit(), LONGEST_CELL))
     head = list(islice(lines, HEADER_WITHIN))
     header = _find_header(path, head, known)
@@ -86,7 +86,7 @@ def delimited_rows(
             f"{path}: row {header.number} has the column {twice[0]} twice; rename one of them"
         )
     # Unquoted separators are harmless in a last column of free text, if it is the only such column.
-    roles = known - set(map(folded, KNOWN["caption"]))
+    roles = known - set(map(folded, COLUMN_NAMES["caption"]))
     may_overflow = [name for name in header.names if folded(name) not in roles] == header.names[-1:]
     names, width = list(map(unguarded, header.names)), len(header.names)
     for number, cells, text in _records(path, chain(head[header.number :], lines), header):

@@ -13,7 +13,15 @@ from typing import Any
 from pvvae.config.reading import expected_form
 from pvvae.data.tables.delimited import NAMES_FILE, delimited_rows
 from pvvae.data.tables.row import Row, RowFormError, side, side_in
-from pvvae.data.tables.text import KNOWN, LONGEST, folded, matching, numbered, role_in, text_lines
+from pvvae.data.tables.text import (
+    COLUMN_NAMES,
+    LONGEST,
+    folded,
+    matching,
+    numbered,
+    role_in,
+    text_lines,
+)
 from pvvae.errors import ConfigError, shown
 from pvvae.run.progress import tracked
 
@@ -28,7 +36,7 @@ MOST_SECTIONS = 8
 """An object with more keys, and none of those, has a key for each video."""
 NESTED = ("annotations", "segments", "events")
 """Keys of a video under which each entry describes a part of it."""
-REFERENCES = (*(name for name in KNOWN["file"] if name != "id"), "image_id")
+REFERENCES = (*(name for name in COLUMN_NAMES["file"] if name != "id"), "image_id")
 
 
 def document_rows(value: Any, *, column: str, wanted: Collection[str]) -> list[Any]:
@@ -76,7 +84,7 @@ def _is_split(name: str, value: Any) -> bool:
     """Whether a key names a split, and not a video such as ``test_0001``."""
     if side_in(name) is None or "." in name or "/" in name or name[-2:].isdecimal():
         return False
-    cells = (*KNOWN["caption"], *KNOWN["label"], *KNOWN["split"])
+    cells = (*COLUMN_NAMES["caption"], *COLUMN_NAMES["label"], *COLUMN_NAMES["split"])
     return not (isinstance(value, dict) and matching(value, cells))
 
 
@@ -116,7 +124,7 @@ def _joined(videos: list[Any], entries: Any, wanted: Collection[str]) -> list[An
             {name: cell for name, cell in entry.items() if name != reference}
         )
     key = max(
-        matching(videos[0], (reference, *KNOWN["file"], *wanted)),
+        matching(videos[0], (reference, *COLUMN_NAMES["file"], *wanted)),
         key=lambda name: sum(str(video.get(name)) in by_video for video in videos),
         default=reference,
     )
@@ -168,7 +176,7 @@ def _items(path: Path, value: Any, wanted: Collection[str], *, is_alone: bool) -
     if is_document or (isinstance(value, dict) and value and all(map(NAMES_FILE.search, value))):
         column = path.stem.removesuffix("s")
         if not matching([column], wanted):
-            is_taken = matching([column], KNOWN["file"])
+            is_taken = matching([column], COLUMN_NAMES["file"])
             column = role_in(path.stem) or ("value" if is_taken else column)
         return document_rows(value, column=column, wanted=wanted)
     return value if isinstance(value, list) else [value]
@@ -232,12 +240,16 @@ class TableReader:
 
         An oversized cell is emptied, with a note. Its row keeps its other cells, such as the split.
         """
-        known = {folded(name) for names in (also, self._wanted, *KNOWN.values()) for name in names}
+        known = {
+            folded(name) for names in (also, self._wanted, *COLUMN_NAMES.values()) for name in names
+        }
         is_kept: dict[str, bool] = {}
         rows, oversized = [], []
         for row in tracked(self, f"reading rows of {self.path.name}"):
             for name in (name for name in row.cells if name not in is_kept):
-                is_kept[name] = folded(name) in known or bool(numbered([name], KNOWN["caption"]))
+                is_kept[name] = folded(name) in known or bool(
+                    numbered([name], COLUMN_NAMES["caption"])
+                )
             cells = {name: value for name, value in row.cells.items() if is_kept[name]}
             for name, value in cells.items():
                 if isinstance(value, str | list | dict) and len(str(value)) > LONGEST:

@@ -97,7 +97,7 @@ def encoding_of(data: bytes) -> str:
 
 # --- Column names
 
-KNOWN: dict[str, tuple[str, ...]] = {
+COLUMN_NAMES: dict[str, tuple[str, ...]] = {
     "file": (
         *("path", "file", "video_path", "file_path", "file_name", "video", "clip", "image"),
         *("video_id", "youtube_id", "clip_path", "image_path", "video_file", "video_name"),
@@ -208,7 +208,9 @@ def captions_of(value: Any) -> list[str]:
 
 def captions_in(facts: Mapping[str, Any]) -> tuple[str, ...]:
     """The captions in a sample's metadata, under the first usual name that has any."""
-    for name in matching(facts, KNOWN["caption"]) or numbered(facts, KNOWN["caption"]):
+    for name in matching(facts, COLUMN_NAMES["caption"]) or numbered(
+        facts, COLUMN_NAMES["caption"]
+    ):
         if found := distinct(t for key in numbered(facts, [name]) for t in captions_of(facts[key])):
             return found
     return ()

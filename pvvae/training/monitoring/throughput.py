@@ -219,7 +219,7 @@ def device_named(word: str) -> Device:
     return DEVICES[word]
 
 
-def usable(device: Device) -> int:
+def usable_memory(device: Device) -> int:
     """The bytes of a GPU's memory that are available to tensors."""
     return int(device.memory * (1.0 - RESERVED))
 

@@ -12,7 +12,7 @@ from scipy.ndimage import uniform_filter
 
 from pvvae.metrics.periodicity import (
     LONGEST_PERIOD,
-    MOST,
+    SHORTER_PERIOD_SHARE,
     Fit,
     Floats,
     candidates,
@@ -125,7 +125,9 @@ class PatternSearch:
             found += [_better(*passed)] if len(passed) == 2 else passed
         added = [pattern for pattern in found if not pattern.removed]
         most = max((pattern.power for pattern in added), default=0.0)
-        return next((pattern for pattern in added if pattern.power >= MOST * most), None)
+        return next(
+            (pattern for pattern in added if pattern.power >= SHORTER_PERIOD_SHARE * most), None
+        )
 
     def at(self, period: int) -> Pattern | None:
         """The constant pattern with this period, however faint; None if it does not fit twice."""
@@ -228,7 +230,7 @@ def _better(wave: Pattern, whole: Pattern) -> Pattern:
         for long, short in zip(whole.fit.periods, wave.fit.periods, strict=True)
     )
     if is_harmonic:
-        return wave if wave.power >= MOST * whole.power else whole
+        return wave if wave.power >= SHORTER_PERIOD_SHARE * whole.power else whole
     return max(wave, whole, key=lambda pattern: pattern.t)
 
 

@@ -20,7 +20,7 @@ from pvvae.data.shards.index import ShardIndex, read_clip, timed_frames
 from pvvae.data.shards.tars import shard_files
 from pvvae.data.tables.reader import TableReader
 from pvvae.data.tables.row import side
-from pvvae.data.tables.text import KNOWN, describe, matching
+from pvvae.data.tables.text import COLUMN_NAMES, describe, matching
 from pvvae.data.video.seeking import frame_times
 from pvvae.data.video.video import VIDEO_SUFFIXES, Frames, probe, read_frames
 from pvvae.data.windows import numbered, window_counts, window_lengths
@@ -141,10 +141,15 @@ def _rows(path: Path) -> list[ListRow]:
     """The cells that an evaluation uses; other columns are named on the terminal."""
     table = TableReader(path)
     names, rows = table.load()
-    roles = {"path": KNOWN["file"], "label": KNOWN["label"]}
-    times = {"time_start": KNOWN["start"], "time_end": KNOWN["end"]}
+    roles = {"path": COLUMN_NAMES["file"], "label": COLUMN_NAMES["label"]}
+    times = {"time_start": COLUMN_NAMES["start"], "time_end": COLUMN_NAMES["end"]}
     if matching(names, [KINETICS]) and (matching(names, times) or not matching(names, ["path"])):
-        roles = {KINETICS: (KINETICS,), "label": KNOWN["label"], "split": KNOWN["split"], **times}
+        roles = {
+            KINETICS: (KINETICS,),
+            "label": COLUMN_NAMES["label"],
+            "split": COLUMN_NAMES["split"],
+            **times,
+        }
     used = {role: next(iter(matching(names, usual)), None) for role, usual in roles.items()}
     file = used.get("path") or used.get(KINETICS)
     found: list[ListRow] = []

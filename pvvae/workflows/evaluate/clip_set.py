@@ -163,7 +163,7 @@ def read_drawn(candidates: Candidates, place: int, draw: ClipDraw) -> tuple[Fram
 
 # --- The clip set and its manifest
 
-FILE = "eval_manifest.json"
+MANIFEST = "eval_manifest.json"
 CROP = "centre crop of shards"
 CROP_RESIZE = (
     "largest centre crop of shards, then to size by Pillow's bicubic with antialiasing, uint8"

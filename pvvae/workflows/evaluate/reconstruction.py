@@ -84,14 +84,14 @@ FRAMES = ("psnr", "ssim", "lpips")
 JUDGE = "alex"
 """The network of LPIPS: AlexNet, as in published results of video autoencoders."""
 PREDICTION, FEATURES, ERROR = "prediction_", "features_of_", "error_of_"
-"""Prefixes of the keys in a clip's row: see :meth:`Examiner.examine`."""
+"""Prefixes of the keys in a clip's row: see :meth:`ReconstructionScorer.examine`."""
 INNER, INTERPOLATED = f"{FEATURES}inner_frames", f"{FEATURES}interpolated"
 """The two sides of tFVD."""
 UNTRAINED, PCA = "untrained", "pca"
 """Names of the controls, which are the prefixes of their metrics."""
 
 
-class Examiner:
+class ReconstructionScorer:
     """Reconstructs and predicts one clip at a time with a VAE, and scores the results."""
 
     def __init__(
@@ -260,12 +260,12 @@ def summarise(
     """Metrics with intervals over clips, their protocol, and what else a report shows.
 
     Args:
-        rows: the results of :meth:`Examiner.examine`, in clip order.
+        rows: the results of :meth:`ReconstructionScorer.examine`, in clip order.
         frames: number of frames in a clip.
         group: frames of a group, the stride in time.
         fvd_frames: see :class:`FVD`.
         seed: seed of the confidence intervals and the noise floor.
-        fvd_side: as it was for the :class:`Examiner`.
+        fvd_side: as it was for the :class:`ReconstructionScorer`.
     """
     metrics: dict[str, Value] = {}
     curves: dict[str, Curve] = {}

@@ -24,8 +24,7 @@ from pvvae.metrics.plugins.interface import Metrics
 from pvvae.metrics.results import FILE, Results
 from pvvae.run.progress import say
 from pvvae.run.run import Run, RunConfig
-from pvvae.workflows.evaluate.clip_set import FILE as MANIFEST
-from pvvae.workflows.evaluate.clip_set import EvaluationClips, evaluation_clips
+from pvvae.workflows.evaluate.clip_set import MANIFEST, EvaluationClips, evaluation_clips
 
 # --- Synthetic camera motion
 

@@ -8,7 +8,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from pvvae.data.schedule import Bucket, Schedule
-from pvvae.distributed.micro_batches import turns
+from pvvae.distributed.micro_batches import accumulation_steps
 from pvvae.workflows.plan.counting import flops_in, operators_of
 from pvvae.workflows.plan.floors import Limits, Operator, kernel_seconds
 from pvvae.workflows.plan.loader import PIXELS_A_SECOND
@@ -46,7 +46,7 @@ def sent_bytes(stage: Stage, *, zero: int, processes: int) -> Sent:
         processes: total number of processes.
     """
     sp_groups = processes // stage.sp_size
-    passes = turns(stage.micro_batches, sp_groups)
+    passes = accumulation_steps(stage.micro_batches, sp_groups)
     others = (processes - 1) / processes
     backward = after = 0.0
     for number, (sizes, config) in enumerate(stage.engines.values()):
@@ -62,7 +62,7 @@ def sent_bytes(stage: Stage, *, zero: int, processes: int) -> Sent:
 
 def updated_bytes(stage: Stage, *, processes: int) -> int:
     """Bytes of its own memory that a process moves in a step to reduce gradients and update."""
-    passes, moved = turns(stage.micro_batches, processes // stage.sp_size), 0
+    passes, moved = accumulation_steps(stage.micro_batches, processes // stage.sp_size), 0
     for sizes, config in stage.engines.values():
         shard = sizes.trainable // (processes if config.zero_stage else 1)
         moved += shard * (UPDATE_BYTES + (0 if config.ema_decay is None else 3 * FP32))
@@ -216,7 +216,7 @@ def step_flops(
     schedule = schedule_of(stage)
     part = stage.gan_steps / stage.steps
     sp_groups = processes // stage.sp_size
-    batches = turns(stage.micro_batches, sp_groups) * sp_groups
+    batches = accumulation_steps(stage.micro_batches, sp_groups) * sp_groups
     work, pixels, loading, kernels, launches = np.zeros((5, schedule.steps, batches))
     # The adaptive GAN weight needs a forward pass over all batches before the first backward pass.
     twice = stage.adaptive and batches > sp_groups

@@ -11,7 +11,7 @@ from torch import Tensor, nn
 from arch.interface import Backbone, DenoiserConfig, Text, frozen_in
 from pvvae.denoiser.rectified_flow import SamplerConfig
 from pvvae.pretrained.text_encoder import TextConfig, encoder_size
-from pvvae.training.monitoring.throughput import usable
+from pvvae.training.monitoring.throughput import usable_memory
 from pvvae.workflows.plan.counting import memory_of
 from pvvae.workflows.plan.loader import PIXELS_A_SECOND
 from pvvae.workflows.plan.plan import Machines
@@ -82,7 +82,7 @@ class ItemPlan:
     @property
     def fits(self) -> bool:
         """Whether a batch has room on a GPU."""
-        return sum(part.peak for part in self.parts.values()) <= usable(self.machines.device)
+        return sum(part.peak for part in self.parts.values()) <= usable_memory(self.machines.device)
 
 
 def encoding(network: Backbone, clip: tuple[int, int, int], *, batch: int) -> Part:
@@ -179,7 +179,11 @@ def text(plan: ItemPlan, *, title: str) -> str:
         for name, part in plan.parts.items()
     ]
     heads = ["Network", "parameters", "TFLOP of one", f"GiB, batch of {plan.batch}"]
-    room = "" if plan.fits else f"\n  More than the {usable(machines.device) / 2**30:.0f} GiB there"
+    room = (
+        ""
+        if plan.fits
+        else f"\n  More than the {usable_memory(machines.device) / 2**30:.0f} GiB there"
+    )
     seconds = count * sum(plan.seconds.values())
     totals = [
         ["minutes", f"{seconds / 60 / machines.processes:,.3g}"],

@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from pvvae.data.schedule import Bucket
 from pvvae.data.usage import enough_sp_groups
 from pvvae.engine import Recomputed
-from pvvae.training.monitoring.throughput import Device, usable
+from pvvae.training.monitoring.throughput import Device, usable_memory
 from pvvae.workflows.plan import ENCODING
 from pvvae.workflows.plan.compute import (
     MicroBatchFlops,
@@ -302,7 +302,7 @@ def make_plan(stage: Stage, machines: Machines, *, measured: float | None = None
     helper = stage.text_bytes + (0 if stage.helper is None else FP32 * stage.helper.total)
     by_zero = {zero: _states(stage, zero, machines.processes) for zero in ZERO_STAGES}
     room = {
-        zero: usable(machines.device) - helper - sum(each.total for each in engines.values())
+        zero: usable_memory(machines.device) - helper - sum(each.total for each in engines.values())
         for zero, engines in by_zero.items()
     }
     rehearsals = {level: make() for level, make in stage.rehearsals.items()}
@@ -333,7 +333,7 @@ def make_plan(stage: Stage, machines: Machines, *, measured: float | None = None
         networks=networks | ({} if stage.helper is None else {stage.helper_name: stage.helper}),
         states=by_zero,
         helper_bytes=helper,
-        usable_bytes=usable(machines.device),
+        usable_bytes=usable_memory(machines.device),
         buckets=buckets,
         step=step,
         measured=measured,

@@ -214,7 +214,9 @@ class ReconstructionMemory:
         if count > 1:  # a row of tiles in float32: its parts, joined, and faded into the last row
             tensors += 3 * 12 * cuts.frames * height * self._frame[1]
         if count > cuts.batch and is_streamed(self._vae, cuts.frames):
-            others += 2 * (GPU_PASTS * room if self._device == "cuda" else long_video.IN_MEMORY)
+            others += 2 * (
+                GPU_PASTS * room if self._device == "cuda" else long_video.MAX_PAST_BYTES
+            )
         if self._device == "cuda":
             return int(MARGIN * tensors + others)
         others += (3 * 3 * cuts.frames + CODEC_BYTES) * pixels  # uint8: read, padded, reconstructed

@@ -12,7 +12,7 @@ from launchers.pipelines.pipeline import read_pipeline
 from launchers.pipelines.states import with_states
 from launchers.slurm import batches as batches_module
 from pvvae.config import read_yaml
-from pvvae.config.codec import ROOT
+from pvvae.config.codec import SHIPPED_CONFIGS
 from pvvae.files import write_json, write_text
 from pvvae.run.inputs import keep_inputs
 from pvvae.run.interface import DECLARED
@@ -43,8 +43,12 @@ def _empty_folder(tmp_path, monkeypatch):
 
 def command_of(stage, run, sets):
     """A shipped config of a stage in the folder ``run``, whose other inputs no job writes."""
-    preferred = (ROOT / folder / f"{stage}.yaml" for folder in ("tiny/cnn", "cnn", "shared"))
-    others = (path for path in ROOT.rglob("*.yaml") if f"stage: {stage}\n" in path.read_text())
+    preferred = (
+        SHIPPED_CONFIGS / folder / f"{stage}.yaml" for folder in ("tiny/cnn", "cnn", "shared")
+    )
+    others = (
+        path for path in SHIPPED_CONFIGS.rglob("*.yaml") if f"stage: {stage}\n" in path.read_text()
+    )
     config = next(filter(Path.is_file, preferred), None) or min(others)
     own = {key: f"elsewhere/{key}" for key in NEEDED.get(stage, ())}
     own |= {"chosen": [0]} if stage == "show_clips" and "chosen" not in read_yaml(config) else {}
@@ -100,7 +104,7 @@ def test_any_input_may_point_at_or_into_any_earlier_job(stage):
 
 def test_latents_of_the_baseline_wait_for_the_run_that_fits_it_and_follow_its_content():
     words = ["extract_latents.vae=runs/cnn/predictive/baseline"]
-    pipeline = read_pipeline(ROOT / "cnn/pipeline.yaml", words)
+    pipeline = read_pipeline(SHIPPED_CONFIGS / "cnn/pipeline.yaml", words)
     batches = {batch.name: batch for batch in batches_module.plan(pipeline)}
     assert batches["runs/cnn/latents"].after == ["runs/cnn/predictive"]
 
@@ -115,7 +119,9 @@ def test_latents_of_the_baseline_wait_for_the_run_that_fits_it_and_follow_its_co
 
 @pytest.mark.parametrize(("size", "state"), [("overfit", "outdated"), ("tiny", "finished")])
 def test_retraining_starts_an_unfinished_pipeline_again_only_if_it_is_the_test(size, state):
-    jobs = jobs_of(read_pipeline(ROOT / "vit/pipeline.yaml", [f"size={size}"]).commands)[:3]
+    jobs = jobs_of(read_pipeline(SHIPPED_CONFIGS / "vit/pipeline.yaml", [f"size={size}"]).commands)[
+        :3
+    ]
     for job in jobs[:2]:
         pretend_finished(job.plain)
     assert [job.state for job in with_states(jobs, retrain=True)] == [state, state, "new"]

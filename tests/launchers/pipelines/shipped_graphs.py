@@ -17,7 +17,7 @@ from launchers.pipelines.pipeline import read_pipeline
 from launchers.slurm import resources
 from launchers.studies.request import read
 from pvvae.config import read_yaml
-from pvvae.config.codec import ROOT
+from pvvae.config.codec import SHIPPED_CONFIGS
 from pvvae.files import write_json, write_text
 from pvvae.run import inputs
 from pvvae.run.data_seen import data_named
@@ -52,7 +52,7 @@ def pretend_finished(plain):
 
 def stage_inputs(names):
     """For each config, its inputs and their digests, once every run and folder is there."""
-    plains = {name: program.resolved(program.load(ROOT / name, [])[1]) for name in names}
+    plains = {name: program.resolved(program.load(SHIPPED_CONFIGS / name, [])[1]) for name in names}
     for plain in plains.values():
         pretend_finished(plain)
     for plain in plains.values():
@@ -76,7 +76,7 @@ def pipeline_jobs(line):
     name, *words = line.split()
     return [
         [str(job.folder), list(job.after), job.trains, _request(job)]
-        for job in jobs_of(read_pipeline(ROOT / name, words).commands)
+        for job in jobs_of(read_pipeline(SHIPPED_CONFIGS / name, words).commands)
     ]
 
 
@@ -87,7 +87,7 @@ def _request(job):
 def study_runs(name):
     """For each address of the first seed, its folder and the addresses that it waits for."""
     # A study that a release began is read without the measurements that were added since.
-    tasks = read(ROOT / name, ["added=null"], seeds=[0], only=None).expansion.tasks
+    tasks = read(SHIPPED_CONFIGS / name, ["added=null"], seeds=[0], only=None).expansion.tasks
     return {
         address[:16]: [str(task.folder), [other[:16] for other in task.waits_for]]
         for address, task in tasks.items()
@@ -95,7 +95,10 @@ def study_runs(name):
 
 
 def _record():
-    files = {str(path.relative_to(ROOT)): read_yaml(path) for path in sorted(ROOT.rglob("*.yaml"))}
+    files = {
+        str(path.relative_to(SHIPPED_CONFIGS)): read_yaml(path)
+        for path in sorted(SHIPPED_CONFIGS.rglob("*.yaml"))
+    }
     lines = []
     for name, plain in files.items():
         if "commands" in plain:

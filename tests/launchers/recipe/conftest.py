@@ -5,7 +5,7 @@ import pytest
 
 from launchers.jobs.command import StageCommand
 from launchers.pipelines.pipeline import read_pipeline
-from pvvae.config.codec import ROOT
+from pvvae.config.codec import SHIPPED_CONFIGS
 from pvvae.data.video.video import write_video
 from stages import program
 
@@ -25,7 +25,7 @@ def write_videos(folder="videos", *, size=(64, 96), count=3, frames=20):
 
 
 def paper(*words, network="cnn"):
-    return read_pipeline(ROOT / network / "pipeline.yaml", words)
+    return read_pipeline(SHIPPED_CONFIGS / network / "pipeline.yaml", words)
 
 
 def configs_of(pipeline):

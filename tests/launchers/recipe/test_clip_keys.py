@@ -8,7 +8,7 @@ import yaml
 
 from launchers.recipe.passes import data_use, memorising_warning
 from launchers.studies.request import read
-from pvvae.config.codec import ROOT
+from pvvae.config.codec import SHIPPED_CONFIGS
 from pvvae.errors import ConfigError
 from pvvae.workflows.evaluate.clip_set import evaluation_clips
 from pvvae.workflows.plan.loader import StoredClips
@@ -38,7 +38,7 @@ def test_a_length_reaches_every_stage_and_keeps_the_pixels_of_a_batch():
 def test_a_study_of_lengths_keeps_the_lengths_of_its_rows():
     write_numbered("videos", [60] * 3)
     words = ["videos=videos", "size=tiny", "frames=13"]
-    study = read(ROOT / "studies/clip_length.yaml", words, seeds=[0], only=None)
+    study = read(SHIPPED_CONFIGS / "studies/clip_length.yaml", words, seeds=[0], only=None)
     for cell in study.expansion.cells:
         assert cell.runs["vae"].plain["data"]["buckets"][0]["frames"] == int(cell.arm["frames"])
         assert cell.runs["latents"].plain["frames"] == 13

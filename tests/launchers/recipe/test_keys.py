@@ -2,7 +2,7 @@ import pytest
 
 from launchers.pipelines.pipeline import read_pipeline
 from pvvae import config as codec
-from pvvae.config.codec import ROOT
+from pvvae.config.codec import SHIPPED_CONFIGS
 from pvvae.errors import ConfigError
 from tests.launchers.recipe.conftest import configs_of, paper
 
@@ -79,7 +79,7 @@ def test_a_wrong_word_is_refused_while_the_pipeline_is_read(word, message):
 
 def test_any_pipeline_takes_keys_beside_its_own_variables():
     words = ["videos=clips", "seed=3", "vae.steps=5"]
-    pipeline = read_pipeline(ROOT / "lapped/cpu/pipeline.yaml", words)
+    pipeline = read_pipeline(SHIPPED_CONFIGS / "lapped/cpu/pipeline.yaml", words)
     configs = configs_of(pipeline)
     assert pipeline.commands[0].words[2] == "clips"
     assert {config.seed for config in configs.values()} == {3}

@@ -7,7 +7,7 @@ import torch
 import yaml
 
 from launchers.studies.request import read
-from pvvae.config.codec import ROOT
+from pvvae.config.codec import SHIPPED_CONFIGS
 from pvvae.errors import ConfigError
 from tests.launchers.recipe.conftest import configs_of, paper, write_videos
 
@@ -126,6 +126,6 @@ def test_a_factor_of_latents_must_be_clear():
 def test_a_shipped_study_takes_the_variable_and_names_its_folder():
     write_videos()
     words = ["videos=videos", "size=tiny", "latent=t4s8c16"]
-    asked = read(ROOT / "studies/prediction.yaml", words, seeds=[0], only=None)
+    asked = read(SHIPPED_CONFIGS / "studies/prediction.yaml", words, seeds=[0], only=None)
     assert asked.folder == Path("runs/studies/prediction/cnn_tiny_t4s8c16")
     assert all(c.runs["vae"].plain["backbone"]["stride"] == [4, 8] for c in asked.expansion.cells)

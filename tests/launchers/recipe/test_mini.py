@@ -11,7 +11,7 @@ import torch
 from launchers import cli
 from launchers.jobs.command import StageCommand
 from launchers.studies.request import read
-from pvvae.config.codec import ROOT
+from pvvae.config.codec import SHIPPED_CONFIGS
 from pvvae.data.video.pixels import to_pixels, to_uint8
 from pvvae.pretrained.runs import load_vae
 from tests.launchers.recipe.conftest import configs_of, paper, write_videos
@@ -31,7 +31,9 @@ def camera_motions(configs):
 
 
 def study(name, *words):
-    return read(ROOT / f"studies/{name}.yaml", ["size=mini", *words], seeds=[0], only=None)
+    return read(
+        SHIPPED_CONFIGS / f"studies/{name}.yaml", ["size=mini", *words], seeds=[0], only=None
+    )
 
 
 @pytest.mark.parametrize("network", ["cnn", "vit"])

@@ -7,7 +7,7 @@ import pytest
 from launchers.recipe.sizes import LADDER
 from launchers.studies.variables import read_with_variables
 from pvvae import config as codec
-from pvvae.config.codec import ROOT
+from pvvae.config.codec import SHIPPED_CONFIGS
 from pvvae.errors import ConfigError
 from stages import program
 from tests.launchers.recipe.conftest import configs_of, paper
@@ -43,14 +43,14 @@ def test_twice_the_width_halves_the_rate_and_a_given_rate_wins():
     ("name", "size"),
     [
         (path.name, size)
-        for path in sorted(ROOT.glob("studies/*.yaml"))
+        for path in sorted(SHIPPED_CONFIGS.glob("studies/*.yaml"))
         for size in codec.read_yaml(path).get("sizes", ())
         if size in LADDER
     ],
 )
 def test_no_study_gives_muon_a_rate_that_was_chosen_for_adamw(name, size):
     words = ["videos=absent", f"size={size}", "optimizer=muon", "optimizer.warmup=2"]
-    _, _, recipe = read_with_variables(ROOT / "studies" / name, words)
+    _, _, recipe = read_with_variables(SHIPPED_CONFIGS / "studies" / name, words)
     sections = [stage.plain.get("optimizer", {}) for stage in recipe.stages]
     assert {one["lr"] for one in sections if one.get("name") == "muon"} == {"auto"}
 
@@ -79,7 +79,7 @@ def test_adamw_is_the_default_and_a_mapping_is_still_a_key():
 
 
 def test_another_name_keeps_the_rate_and_schedule_of_a_resolved_config():
-    path = ROOT / "vit/predictive.yaml"
+    path = SHIPPED_CONFIGS / "vit/predictive.yaml"
     plain = program.resolved(program.load(path, ["optimizer={lr: 0.007, warmup: 3}"])[1])
     found = program.decode(codec.apply_values(plain, {"optimizer.name": "muon"}), path)[1].optimizer
     assert (found.name, found.lr, found.warmup) == ("muon", 0.007, 3)

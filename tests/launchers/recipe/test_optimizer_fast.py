@@ -3,7 +3,7 @@ import pytest
 from launchers.slurm import batches
 from launchers.studies.request import read
 from pvvae import config as codec
-from pvvae.config.codec import ROOT
+from pvvae.config.codec import SHIPPED_CONFIGS
 from pvvae.errors import ConfigError
 from tests.launchers.recipe.conftest import configs_of, paper
 
@@ -29,7 +29,9 @@ def test_fast_keeps_steps_and_clips_and_the_study_compares_what_it_changes():
         "latte": {"slots"},
     }
     assert clips(fast["image_pretrain"]) == clips(usual["image_pretrain"])
-    cells = read(ROOT / "studies/fast_recipe.yaml", [], seeds=[0], only=None).expansion.cells
+    cells = read(
+        SHIPPED_CONFIGS / "studies/fast_recipe.yaml", [], seeds=[0], only=None
+    ).expansion.cells
     for name in ("images", "vae", "decoder"):
         one, other = (cell.runs[name].plain for cell in cells)
         assert changed(one, other) == found[one["stage"]]

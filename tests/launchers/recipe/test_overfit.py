@@ -9,7 +9,7 @@ from PIL import Image
 
 from launchers.pipelines.pipeline import read_pipeline
 from launchers.studies.request import read
-from pvvae.config.codec import ROOT
+from pvvae.config.codec import SHIPPED_CONFIGS
 from pvvae.data.held_out import held_out_clips
 from pvvae.data.video.video import write_video
 from pvvae.errors import ConfigError
@@ -49,7 +49,9 @@ def picked(*words):
 
 def test_jobs_on_gpus_have_the_real_precision_and_wait_for_their_clips():
     def on_slurm(*words):
-        return read_pipeline(ROOT / "vit/pipeline.yaml", ["size=overfit", *words], on_slurm=True)
+        return read_pipeline(
+            SHIPPED_CONFIGS / "vit/pipeline.yaml", ["size=overfit", *words], on_slurm=True
+        )
 
     pipeline = on_slurm()
     assert (pipeline.slurm["nodes"], pipeline.folder) == (2, Path("runs/vit_overfit"))
@@ -167,4 +169,4 @@ def test_what_the_test_cannot_use_is_refused(word):
 
 def test_a_study_refuses_the_size():
     with pytest.raises(ConfigError, match="overfit is a test for pipelines"):
-        read(ROOT / "studies/optimizers.yaml", ["size=overfit"], seeds=[0], only=None)
+        read(SHIPPED_CONFIGS / "studies/optimizers.yaml", ["size=overfit"], seeds=[0], only=None)

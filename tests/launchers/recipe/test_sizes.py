@@ -4,7 +4,7 @@ import pytest
 
 from launchers.recipe.sizes import LADDER
 from pvvae import config as codec
-from pvvae.config.codec import ROOT
+from pvvae.config.codec import SHIPPED_CONFIGS
 from pvvae.errors import ConfigError
 from pvvae.workflows.plan.compute import total_flops
 from tests.launchers.recipe.conftest import configs_of, paper
@@ -67,7 +67,7 @@ def test_a_wrong_key_in_a_file_of_sizes_is_refused():
 
 
 def test_another_backbone_is_taken_as_it_is_and_latte_follows_its_channels():
-    file = ROOT / "lapped/cnn/backbone.yaml"
+    file = SHIPPED_CONFIGS / "lapped/cnn/backbone.yaml"
     pipeline = paper("size=tiny", f"backbone={file}")
     configs, wanted = configs_of(pipeline), codec.read_yaml(file)["backbone"]
     assert pipeline.folder == Path("runs/lapped_cnn_tiny")

@@ -19,7 +19,7 @@ from pvvae.files import write_json
 from pvvae.formats import stamp
 from pvvae.workflows.study.outcomes import MARK
 from pvvae.workflows.study.runs.gathering import settle
-from pvvae.workflows.study.runs.journal import BEGAN, FILE, Journal
+from pvvae.workflows.study.runs.journal import BEGAN, JOURNAL, Journal
 from pvvae.workflows.study.spec.expansion import Task
 from stages import program
 
@@ -38,7 +38,7 @@ def finish(task: Task) -> None:
 
 def attempts(asked: StudyRequest) -> list[dict[str, Any]]:
     """Lines of the journal about attempts that ended."""
-    path = asked.folder / FILE
+    path = asked.folder / JOURNAL
     lines = path.read_text().splitlines() if path.is_file() else []
     return [line for line in map(json.loads, lines) if BEGAN not in line]
 
@@ -128,7 +128,7 @@ def test_of_an_attempt_that_was_killed_it_is_known_that_it_began(ask: Ask, give:
     asked = ask(seeds=[0])
     images = named(asked, "images")
     given = array_task(asked, images)
-    journal = asked.folder / FILE
+    journal = asked.folder / JOURNAL
     assert give(given, f"cp {journal} {journal}.then; exit 1") == 1
     then = [json.loads(line) for line in Path(f"{journal}.then").read_text().splitlines()]
     assert then == [{BEGAN: images.address} | stamp()]

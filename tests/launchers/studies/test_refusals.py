@@ -6,7 +6,7 @@ import pytest
 import yaml
 
 from launchers import cli
-from pvvae.config.codec import ROOT
+from pvvae.config.codec import SHIPPED_CONFIGS
 from pvvae.errors import ConfigError
 from pvvae.workflows.study.answerable import inherited_shortcomings, is_released, shortcomings
 from pvvae.workflows.study.spec.study import read_study
@@ -64,7 +64,7 @@ def test_a_claim_about_a_row_that_is_not_run_is_refused(study):
 
 
 def test_a_released_study_passes_on_only_its_own_shortcomings(path):
-    released = ROOT / "studies/real_video.yaml"
+    released = SHIPPED_CONFIGS / "studies/real_video.yaml"
     path.write_text("extends: configs/studies/real_video.yaml\n")
     assert is_released(released) and not is_released(path)
     inherited = inherited_shortcomings(path)

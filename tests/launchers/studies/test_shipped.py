@@ -10,7 +10,7 @@ import pytest
 
 from launchers.studies.request import read
 from pvvae import config as codec
-from pvvae.config.codec import ROOT
+from pvvae.config.codec import SHIPPED_CONFIGS
 from pvvae.denoiser.rectified_flow import shift_of
 from pvvae.metrics.score_catalog import score_entry
 from pvvae.workflows.study.spec.expansion import Trial
@@ -18,10 +18,14 @@ from pvvae.workflows.study.spec.study import read_study
 from tests.launchers.studies.shipped import ask, cells
 from tests.releases.outcomes import unpack_outcomes
 
-STUDIES = [p for p in sorted((ROOT / "studies").rglob("*.yaml")) if "title" in codec.read_yaml(p)]
+STUDIES = [
+    p
+    for p in sorted((SHIPPED_CONFIGS / "studies").rglob("*.yaml"))
+    if "title" in codec.read_yaml(p)
+]
 SIZES = ["", "tiny/", "tiny/clips/"]
 """Folders of Tables 4 to 7 and Figure 5b: the paper's size, scenes, packaged clips."""
-NAMES = [str(path.relative_to(ROOT / "studies")) for path in STUDIES]
+NAMES = [str(path.relative_to(SHIPPED_CONFIGS / "studies")) for path in STUDIES]
 
 
 def changed(one: Trial, other: Trial) -> set[str]:
@@ -36,7 +40,7 @@ def changed(one: Trial, other: Trial) -> set[str]:
 
 @pytest.mark.parametrize("name", NAMES)
 def test_a_shipped_study_expands_and_opens_with_what_it_is(name: str) -> None:
-    text = (ROOT / "studies" / name).read_text()
+    text = (SHIPPED_CONFIGS / "studies" / name).read_text()
     assert text.startswith("# ") and f"pvvae study configs/studies/{name}" in text
     asked = ask(name)
     assert len(asked.whole.cells) == len(asked.study.arms) * len(asked.study.seeds)
@@ -45,7 +49,7 @@ def test_a_shipped_study_expands_and_opens_with_what_it_is(name: str) -> None:
 
 @pytest.mark.parametrize("name", NAMES)
 def test_a_study_repeats_no_word_that_tables_have_of_a_score(name: str) -> None:
-    for key, entry in read_study(ROOT / "studies" / name).measures.items():
+    for key, entry in read_study(SHIPPED_CONFIGS / "studies" / name).measures.items():
         if score_entry(entry.value, held_out=entry.of is not None) is None:
             continue
         known = replace(entry, label=None, unit=None, better=None).measure(key)
@@ -179,7 +183,10 @@ def test_keys_that_came_later_leave_published_runs_what_they_are(tmp_path) -> No
 
 
 def test_where_features_of_real_clips_are_kept_tells_no_runs_apart() -> None:
-    path, kept = ROOT / "studies/tiny/figure5b.yaml", "stages.latte.set={early.real_features: a}"
+    path, kept = (
+        SHIPPED_CONFIGS / "studies/tiny/figure5b.yaml",
+        "stages.latte.set={early.real_features: a}",
+    )
     asked = read(path, [kept], seeds=None, only=None)
     assert asked.expansion.tasks.keys() == ask("tiny/figure5b.yaml").expansion.tasks.keys()
     latte = next(task for task in asked.expansion.tasks.values() if task.stage == "latte")
@@ -336,7 +343,7 @@ def test_the_layouts_compared_differ_in_their_backbone_alone_and_are_equally_lar
 
 
 def test_the_last_layout_of_full_resolution_is_the_shipped_one_over_16() -> None:
-    shipped = codec.read_yaml(ROOT / "cnn/backbone.yaml")["backbone"]
+    shipped = codec.read_yaml(SHIPPED_CONFIGS / "cnn/backbone.yaml")["backbone"]
     *_, last = cells(ask("tiny/full_resolution.yaml")).values()
     ours = last.runs["vae"].plain["backbone"]
     for half in ("encoder", "decoder"):
@@ -356,7 +363,7 @@ def test_runs_of_one_row_alone_are_not_named_after_a_row_that_shares_their_data(
 
 def test_the_longer_rows_of_adamw_multiply_the_steps_of_the_size():
     words = ["videos=absent", "size=tiny"]
-    asked = read(ROOT / "studies/optimizers.yaml", words, seeds=[0], only=None)
+    asked = read(SHIPPED_CONFIGS / "studies/optimizers.yaml", words, seeds=[0], only=None)
     vaes = [cell.runs["vae"].plain for cell in cells(asked).values()]
     assert [vae["steps"] for vae in vaes] == [400, 400, 400, 800, 1600, 400]
     assert (vaes[4]["objective"]["gan_start"], vaes[4]["loop"]["evaluate_every"]) == (1440, 160)

@@ -6,7 +6,7 @@ import pytest
 
 from launchers.studies.show import estimate, size_of
 from pvvae.config import read_yaml
-from pvvae.config.codec import ROOT
+from pvvae.config.codec import SHIPPED_CONFIGS
 from pvvae.workflows.study.runs.journal import Attempt
 
 
@@ -38,7 +38,7 @@ def test_an_estimate_names_the_stages_that_it_leaves_out(ask):
 
 def test_a_wider_network_counts_for_more_and_a_branch_only_for_its_cooldown(ask):
     task = next(iter(ask().expansion.tasks.values()))
-    network = read_yaml(ROOT / "vit/backbone.yaml")["backbone"]
+    network = read_yaml(SHIPPED_CONFIGS / "vit/backbone.yaml")["backbone"]
 
     def size(**keys):
         return size_of(replace(task, plain={**task.plain, "steps": 100, **keys}))

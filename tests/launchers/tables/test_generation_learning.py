@@ -10,14 +10,14 @@ import yaml
 from launchers import cli
 from launchers.tables.make import read_table
 from pvvae import config as codec
-from pvvae.config.codec import ROOT
+from pvvae.config.codec import SHIPPED_CONFIGS
 from pvvae.errors import ConfigError
 from tests.launchers.tables.conftest import GENERATION, leave_shards
 from tests.launchers.tables.planned import all_words, short
 
 LEARN = {
-    "latents": str(ROOT / "shared/extract_latents.yaml"),
-    "latte": str(ROOT / "shared/latte.yaml"),
+    "latents": str(SHIPPED_CONFIGS / "shared/extract_latents.yaml"),
+    "latte": str(SHIPPED_CONFIGS / "shared/latte.yaml"),
 }
 DATA = {"UCF101": {"real": "real", "learn": LEARN}}
 PEER = {"name": "wan2.2", "weights": "weights"}
@@ -66,7 +66,7 @@ def test_a_peer_s_own_config_says_how_many_channels_its_latents_have(table, home
 def test_a_row_of_ours_is_trained_first_and_one_that_is_not_made_there_is_refused(table, home):
     for clips in ("train", "held_out"):
         leave_shards(home / "data/kinetics400" / clips)
-    vae = str(ROOT / "cnn/decoder_finetune.yaml")
+    vae = str(SHIPPED_CONFIGS / "cnn/decoder_finetune.yaml")
     path = learned(table, {"name": "A", "vae": "runs/cnn/decoder_finetune", "made_by": [vae]})
     words = all_words(read_table("generation", path, [], processes=None).plan)
     assert words[0][1].endswith("cnn/decoder_finetune.yaml")
@@ -89,7 +89,7 @@ def test_a_row_of_ours_is_trained_first_and_one_that_is_not_made_there_is_refuse
 )
 def test_clips_that_a_later_run_would_miss_are_one_line_before_the_first(gone, where, table, home):
     """The last of them is read after weeks of training."""
-    (home / "configs").symlink_to(ROOT)
+    (home / "configs").symlink_to(SHIPPED_CONFIGS)
     for folder in ("images/train", "images/held_out", "kinetics400/train", "kinetics400/held_out"):
         leave_shards(home / "data" / folder)
     (home / gone / "00000.tar").unlink()
@@ -147,7 +147,7 @@ def test_a_latte_that_has_learned_latents_of_other_channels_is_one_line(table, h
 
 def test_clips_that_do_not_divide_into_a_peer_s_latents_are_one_line(table, home):
     odd = home / "odd.yaml"
-    shipped = codec.read_yaml(ROOT / "shared/extract_latents.yaml")
+    shipped = codec.read_yaml(SHIPPED_CONFIGS / "shared/extract_latents.yaml")
     odd.write_text(yaml.safe_dump({**shipped, "frames": 16, "height": 40}))
     data = {"UCF101": {"real": "real", "learn": {**LEARN, "latents": str(odd)}}}
     path = table(GENERATION, data=data, speed=None, subjects=[{"name": "A", "vae": PEER}])
@@ -163,7 +163,7 @@ def test_the_dry_run_of_table_1_lists_every_run_where_nothing_is_here(
     monkeypatch, tmp_path, capsys
 ):
     """Eight rows, two data sets; VAE to number."""
-    (tmp_path / "configs").symlink_to(ROOT)
+    (tmp_path / "configs").symlink_to(SHIPPED_CONFIGS)
     monkeypatch.chdir(tmp_path)
     words = ["configs/tables/table1.yaml", "--dry-run", "--no-check"]
     assert cli.main(["evaluate", "generation", *words]) == 0

@@ -6,7 +6,7 @@ import pytest
 
 from launchers import cli
 from launchers.tables.make import read_table
-from pvvae.config.codec import ROOT
+from pvvae.config.codec import SHIPPED_CONFIGS
 from pvvae.errors import ConfigError
 from tests.launchers.tables.conftest import RECONSTRUCTION
 from tests.launchers.tables.planned import all_words, short
@@ -148,7 +148,7 @@ def test_the_dry_run_of_table_2_lists_every_run_where_nothing_is_here(
     monkeypatch, tmp_path, capsys
 ):
     """Eight rows at two sizes, Figure 3 and speed."""
-    (tmp_path / "configs").symlink_to(ROOT)
+    (tmp_path / "configs").symlink_to(SHIPPED_CONFIGS)
     monkeypatch.chdir(tmp_path)
     assert cli.main(["evaluate", "reconstruction", "configs/tables/table2.yaml", "--dry-run"]) == 0
     lines = capsys.readouterr().out.splitlines()

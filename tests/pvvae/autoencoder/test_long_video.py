@@ -80,7 +80,7 @@ def test_a_rebuilder_begins_anew_with_each_video():
 def test_pasts_in_a_file_give_the_same_frames_and_each_has_its_psnr(name, monkeypatch):
     network, whole, tiling = vae(name), video(11), Tiling(size=32, overlap=16)
     expected = in_chunks(network, whole, tiling=tiling)
-    monkeypatch.setattr(long_video, "IN_MEMORY", 0)
+    monkeypatch.setattr(long_video, "MAX_PAST_BYTES", 0)
     found, psnrs = zip(*Rebuilder(network, frames=5, tiling=tiling).scored(whole), strict=True)
     assert np.array_equal(np.stack(found), expected)
     assert psnrs == pytest.approx(frame_psnr(unit(expected), unit(whole))[0].tolist())

@@ -138,10 +138,10 @@ def test_a_resolved_config_loads_back_equal() -> None:
 def test_a_resolved_shipped_config_loads_back_equal_from_its_yaml(tmp_path: Path) -> None:
     import yaml
 
-    from pvvae.config.codec import ROOT
+    from pvvae.config.codec import SHIPPED_CONFIGS
     from stages import program
 
-    _, config = program.load(ROOT / "tiny/cnn/predictive.yaml", ["optimizer.lr=5e-5"])
+    _, config = program.load(SHIPPED_CONFIGS / "tiny/cnn/predictive.yaml", ["optimizer.lr=5e-5"])
     resolved = write(tmp_path / "config.yaml", yaml.safe_dump(program.resolved(config)))
     assert program.load(resolved, [])[1] == config
 

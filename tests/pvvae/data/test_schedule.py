@@ -3,7 +3,7 @@ import pytest
 
 from pvvae.data import schedule as schedule_module
 from pvvae.data.schedule import Bucket, Schedule, permuted, shuffled
-from pvvae.distributed.micro_batches import turns
+from pvvae.distributed.micro_batches import accumulation_steps
 from pvvae.errors import ConfigError
 
 SMALL = Bucket(frames=17, height=64, width=64, batch=5, weight=3.0)
@@ -29,7 +29,7 @@ def schedule(*buckets, micro_batches=4, steps=50, num_samples=37, seed=0, **opti
 
 def dealt(plan, step, *, sp_groups):
     """The batches of all sequence-parallel groups."""
-    batches = turns(plan.micro_batches, sp_groups) * sp_groups
+    batches = accumulation_steps(plan.micro_batches, sp_groups) * sp_groups
     return [plan.draw(step, number, sp_groups=sp_groups) for number in range(batches)]
 
 

@@ -2,7 +2,7 @@
 
 import pytest
 
-from pvvae.data.schedule import GroupBatch, MicroBatchSize, deal
+from pvvae.data.schedule import GroupBatch, MicroBatchSize, assign_batches
 
 LARGE, SMALL = (
     MicroBatchSize(bucket=0, clips=1, pixels=4),
@@ -14,7 +14,7 @@ BOTH = (LARGE, SMALL) * 8
 
 def costs(micro_batches: tuple[MicroBatchSize, ...], sp_groups: int) -> list[int]:
     """What each sequence-parallel group has to do."""
-    batches = deal(micro_batches, sp_groups=sp_groups, mixed=True)
+    batches = assign_batches(micro_batches, sp_groups=sp_groups, mixed=True)
     return [
         sum(batch.cost for batch in batches[sp_size::sp_groups]) for sp_size in range(sp_groups)
     ]
@@ -28,19 +28,21 @@ def sizes(batches: tuple[GroupBatch, ...]) -> list[tuple[int, int]]:
 def test_micro_batches_of_one_sp_group_or_of_an_sp_group_each_stay_as_they_are(
     sp_groups: int,
 ) -> None:
-    assert sizes(deal(BOTH, sp_groups=sp_groups, mixed=True)) == [(0, 1), (1, 4)] * 8
+    assert sizes(assign_batches(BOTH, sp_groups=sp_groups, mixed=True)) == [(0, 1), (1, 4)] * 8
 
 
 @pytest.mark.parametrize("sp_groups", [1, 2, 4, 8])
 def test_micro_batches_of_one_shape_stay_in_their_order(sp_groups: int) -> None:
-    batches = deal((SMALL,) * 8, sp_groups=sp_groups, mixed=True)
+    batches = assign_batches((SMALL,) * 8, sp_groups=sp_groups, mixed=True)
     assert [batch.first for batch in batches] == list(range(0, 32, 4))
 
 
 @pytest.mark.parametrize("sp_groups", [2, 4, 8])
 def test_all_sp_groups_have_clips_of_one_size_at_a_time(sp_groups: int) -> None:
     """They wait for each other after each batch, and equal pixels are not equal work."""
-    assert sizes(deal(BOTH, sp_groups=sp_groups, mixed=True)) == [(0, 1)] * 8 + [(1, 4)] * 8
+    assert (
+        sizes(assign_batches(BOTH, sp_groups=sp_groups, mixed=True)) == [(0, 1)] * 8 + [(1, 4)] * 8
+    )
 
 
 @pytest.mark.parametrize(
@@ -66,6 +68,6 @@ def test_more_sp_groups_are_never_slower(micro_batches: tuple[MicroBatchSize, ..
 
 
 def test_an_sp_group_without_a_clip_of_its_own_gets_a_copy_of_the_cheapest() -> None:
-    batches = deal(BOTH, sp_groups=64, mixed=True)
+    batches = assign_batches(BOTH, sp_groups=64, mixed=True)
     copies = tuple(batch for batch in batches if not batch.counted)
     assert sizes(copies) == [(1, 1)] * (64 - 8 - 32)

@@ -5,14 +5,14 @@ import torch
 
 from arch.interface import Shareable
 from pvvae import distributed
-from pvvae.distributed.collectives import once
+from pvvae.distributed.collectives import divide_by_sp_size
 from pvvae.distributed.micro_batches import (
+    accumulation_steps,
     check_clips,
     check_sharing,
     map_over_sp_groups,
     own_micro_batches,
     sp_group_and_count,
-    turns,
 )
 from pvvae.errors import ConfigError
 
@@ -68,7 +68,7 @@ def test_every_process_has_as_many_batches_however_many_there_are(
     for rank in range(processes):
         monkeypatch.setattr(distributed, "rank", lambda rank=rank: rank)
         found.append(own_micro_batches(micro_batches, sp_size=1))
-    assert {len(mine) for mine in found} == {turns(micro_batches, processes)} == {each}
+    assert {len(mine) for mine in found} == {accumulation_steps(micro_batches, processes)} == {each}
     assert sorted(batch for mine in found for batch in mine) == list(range(each * processes))
 
 
@@ -124,5 +124,5 @@ def test_a_network_that_cannot_share_its_clips():
 
 def test_a_sum_over_an_sp_group_counts_its_values_once():
     values = {"mse": torch.tensor(3.0), "clips": torch.tensor(2.0)}
-    parts = once(values, sp_size=4)
+    parts = divide_by_sp_size(values, sp_size=4)
     assert {name: float(4 * part) for name, part in parts.items()} == {"mse": 3.0, "clips": 2.0}

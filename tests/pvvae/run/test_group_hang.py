@@ -116,11 +116,11 @@ def test_silent_work_gives_signs_and_a_thread_that_waits_gives_none():
     thread = threading.Thread(target=work, daemon=True)
     thread.start()
     reach(1)
-    movement, before = Movement(thread), collectives.signs()
+    movement, before = Movement(thread), collectives.heartbeat_count()
     movement.sample()
-    assert collectives.signs() == before
+    assert collectives.heartbeat_count() == before
     first.release()
     reach(2)
     movement.sample()
-    assert collectives.signs() > before
+    assert collectives.heartbeat_count() > before
     second.release()

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Any
 from arch.ranges import Count, Number
 from launchers.arguments import number
 from pvvae.accelerator import keep_freed_memory, on_cpu, settle_accelerator
-from pvvae.config.codec import ROOT
+from pvvae.config.codec import SHIPPED_CONFIGS
 
 if TYPE_CHECKING:
     from launchers.lab.bench.training.bare_steps import Alternating
@@ -19,7 +19,7 @@ if TYPE_CHECKING:
 
 LOG_EVERY = 10
 """Steps of a block, each with one line of the log: the tiny configs' own."""
-CONFIGS = ROOT / "tiny"
+CONFIGS = SHIPPED_CONFIGS / "tiny"
 CLIPS = "data.buckets=[{frames: 17, height: 64, width: 64, batch: 2}]"
 
 

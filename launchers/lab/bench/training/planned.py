@@ -10,7 +10,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from launchers.arguments import add_blocks
-from pvvae.config.codec import ROOT
+from pvvae.config.codec import SHIPPED_CONFIGS
 
 if TYPE_CHECKING:
     from pvvae.workflows.plan.floors import Limits
@@ -122,7 +122,9 @@ def _configs(size: str, *, on_cpu: bool) -> dict[str, Any]:
         keys |= {"engine.precision": "fp32", "discriminator_engine.precision": "fp32"}
     found = {}
     for network in ("cnn", "vit"):
-        stages = [Stage(ROOT / network / f"{name}.yaml") for name in ("predictive", "latte")]
+        stages = [
+            Stage(SHIPPED_CONFIGS / network / f"{name}.yaml") for name in ("predictive", "latte")
+        ]
         vae, latte = apply_recipe(stages, {"size": size}, keys).stages
         found[network] = vae.load()
     return found | {"latte": latte.load()}

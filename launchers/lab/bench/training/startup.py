@@ -51,12 +51,18 @@ def run(arguments: argparse.Namespace) -> dict[str, Any]:
     """Time both programs in turn."""
     from launchers.lab.bench.ratio import Ratio, in_turn
     from launchers.lab.bench.training.toy_data import make_shards
-    from pvvae.config.codec import ROOT
+    from pvvae.config.codec import SHIPPED_CONFIGS
 
     with tempfile.TemporaryDirectory(prefix="pvvae-bench-") as folder:
         train = [
             *python_module("launchers"),
-            *("train", "--processes", "1", str(ROOT / "tiny/vit/predictive.yaml"), *ONE_STEP),
+            *(
+                "train",
+                "--processes",
+                "1",
+                str(SHIPPED_CONFIGS / "tiny/vit/predictive.yaml"),
+                *ONE_STEP,
+            ),
             f"data.train={make_shards(Path(folder))}",
         ]
         ways = {

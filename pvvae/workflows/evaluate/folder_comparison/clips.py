@@ -33,7 +33,7 @@ from pvvae.workflows.evaluate.folder_comparison.settings import (
     OF_FRAMES,
     OF_PAIRS,
     OF_SETS,
-    Question,
+    ComparisonSettings,
 )
 from pvvae.workflows.prepare.clip_files import (
     clip_length,
@@ -78,7 +78,7 @@ class ClipSets:
         """Whether every clip has a partner of its name."""
         return self.real.clips.keys() == self.generated.clips.keys()
 
-    def tasks(self, question: Question) -> list[ClipPair]:
+    def tasks(self, question: ComparisonSettings) -> list[ClipPair]:
         """What there is to measure: pairs, or clips of one side and then of the other."""
         real, generated = self.real.clips, self.generated.clips
         if question.paired:
@@ -87,7 +87,7 @@ class ClipSets:
         return [(clip, None) for clip in originals] + [(None, clip) for clip in generated.values()]
 
 
-def open_sets(question: Question) -> ClipSets:
+def open_sets(question: ComparisonSettings) -> ClipSets:
     """List, sample and check the clips of both folders.
 
     Raises:
@@ -140,7 +140,7 @@ def _check_pairs(real: ClipSet, generated: ClipSet) -> None:
             )
 
 
-def _drawn(side: ClipSet, question: Question) -> ClipSet:
+def _drawn(side: ClipSet, question: ComparisonSettings) -> ClipSet:
     """``num`` clips; by a hash of the name, so that pairs stay together."""
     num = question.num
     if num is None:
@@ -155,7 +155,7 @@ def _drawn(side: ClipSet, question: Question) -> ClipSet:
     return ClipSet(folder=side.folder, kind=side.kind, clips=clips, lossless=side.lossless)
 
 
-def _check_shapes(question: Question, real: ClipSet, generated: ClipSet) -> Shape | None:
+def _check_shapes(question: ComparisonSettings, real: ClipSet, generated: ClipSet) -> Shape | None:
     """Check every clip, and return their common shape, or None if their shapes differ."""
     sides = (real, generated) if question.needs_real else (generated,)
     shapes: dict[Path, Shape] = {}
@@ -179,7 +179,7 @@ def _check_shapes(question: Question, real: ClipSet, generated: ClipSet) -> Shap
     return kinds.pop() if len(kinds) == 1 else None
 
 
-def _look(clip: Source, question: Question) -> Shape:
+def _look(clip: Source, question: ComparisonSettings) -> Shape:
     """The shape of a clip, from its first frame and, where possible, its header."""
     first = read_clip_file(clip, frames=1, size=question.size)
     wanted = question.wanted
@@ -192,7 +192,7 @@ def _look(clip: Source, question: Question) -> Shape:
 
 
 def _check_video_shapes(
-    question: Question, clips: Sequence[Source], shapes: dict[Path, Shape]
+    question: ComparisonSettings, clips: Sequence[Source], shapes: dict[Path, Shape]
 ) -> None:
     """Refuse clips that differ in shape, or are too short for I3D or C3D."""
     for clip in clips:
@@ -228,13 +228,13 @@ FEATURES, DIGEST, CONSTANT = "features_", "digest_", "constant_"
 """Prefixes of the keys in a row: see :meth:`ClipMeasurer.row`."""
 
 
-def videos_of(question: Question, *, device: str = "cpu") -> FVD:
+def videos_of(question: ComparisonSettings, *, device: str = "cpu") -> FVD:
     """An FVD with the comparison's I3D weights and choice of frames."""
     rule = FIRST16 if question.frames == FIRST16 else "all"
     return FVD(file=question.i3d, device=device, frames=rule)
 
 
-def c3d_of(question: Question) -> C3D | None:
+def c3d_of(question: ComparisonSettings) -> C3D | None:
     """The network of the usual Inception Score, if its weights are named.
 
     Raises:
@@ -253,7 +253,7 @@ def features(rows: Sequence[ItemRow], kind: str) -> Iterator[torch.Tensor]:
 class ClipMeasurer:
     """Reads clips and measures them."""
 
-    def __init__(self, question: Question, *, device: str) -> None:
+    def __init__(self, question: ComparisonSettings, *, device: str) -> None:
         """C3D is loaded now, other networks when they are needed, which is at the first clip.
 
         Raises:

@@ -42,7 +42,11 @@ from pvvae.workflows.evaluate.folder_comparison.clips import (
     open_sets,
     videos_of,
 )
-from pvvae.workflows.evaluate.folder_comparison.settings import OF_FRAMES, OF_SETS, Question
+from pvvae.workflows.evaluate.folder_comparison.settings import (
+    OF_FRAMES,
+    OF_SETS,
+    ComparisonSettings,
+)
 from pvvae.workflows.prepare.sources import Source
 
 # --- The summary of each folder
@@ -81,7 +85,7 @@ class FolderReading:
 
 
 def readings(
-    question: Question, sets: ClipSets, rows: Sequence[ItemRow]
+    question: ComparisonSettings, sets: ClipSets, rows: Sequence[ItemRow]
 ) -> dict[str, FolderReading]:
     """The summary of each folder that was read. The Inception Score alone does not read A."""
     sides = {REAL: ("A", sets.real), GENERATED: ("B", sets.generated)}
@@ -124,7 +128,7 @@ class Conclusion:
 
 
 def conclude(
-    question: Question, sets: ClipSets, rows: Sequence[ItemRow], *, seconds: float
+    question: ComparisonSettings, sets: ClipSets, rows: Sequence[ItemRow], *, seconds: float
 ) -> Results:
     """The final scores over all clips. Interrupting and resuming does not change them.
 
@@ -158,7 +162,7 @@ def conclude(
 
 
 def _distances(
-    found: Conclusion, question: Question, sets: ClipSets, rows: Sequence[ItemRow]
+    found: Conclusion, question: ComparisonSettings, sets: ClipSets, rows: Sequence[ItemRow]
 ) -> None:
     """FVD and KVD between the sets, rFVD of the pairs; those that are asked for."""
     if not question.asks(*OF_SETS):
@@ -181,7 +185,7 @@ def _distances(
     found.weights["i3d"] = videos_of(question).weights_digest()
 
 
-def _scores(found: Conclusion, question: Question, rows: Sequence[ItemRow]) -> None:
+def _scores(found: Conclusion, question: ComparisonSettings, rows: Sequence[ItemRow]) -> None:
     """IS of B over I3D's classes, and over C3D's if its weights were named."""
     if not question.asks("is"):
         return
@@ -198,7 +202,9 @@ def _scores(found: Conclusion, question: Question, rows: Sequence[ItemRow]) -> N
     found.weights["i3d"] = videos_of(question).weights_digest()
 
 
-def _frames(found: Conclusion, question: Question, sets: ClipSets, rows: Sequence[ItemRow]) -> None:
+def _frames(
+    found: Conclusion, question: ComparisonSettings, sets: ClipSets, rows: Sequence[ItemRow]
+) -> None:
     """Means over frames, split where they were predicted; curves, if all clips are equally long."""
     seen = None if question.observed is None else torch.tensor([question.observed])
     curves, flicker = {}, {}
@@ -226,7 +232,7 @@ def _frames(found: Conclusion, question: Question, sets: ClipSets, rows: Sequenc
 
 
 def _artefacts(
-    found: Conclusion, question: Question, sets: ClipSets, rows: Sequence[ItemRow]
+    found: Conclusion, question: ComparisonSettings, sets: ClipSets, rows: Sequence[ItemRow]
 ) -> None:
     """All artefacts if they are asked for; PSNR alone brings its own flicker."""
     if question.asks("artefacts"):
@@ -246,7 +252,7 @@ def _size(sets: ClipSets) -> str:
     return "various" if sets.shape is None else "x".join(map(str, sets.shape))
 
 
-def _clips(question: Question, sides: Mapping[str, FolderReading]) -> dict[str, Any]:
+def _clips(question: ComparisonSettings, sides: Mapping[str, FolderReading]) -> dict[str, Any]:
     """The protocol of the clips: how they were read, and the checksum of the reference set A.
 
     ``--num``, ``--seed`` and ``--frames`` are left out, since the checksum covers their effect.
@@ -269,7 +275,7 @@ def _with_notes(value: Value, notes: Sequence[str]) -> Value:
 # --- Running and resuming
 
 
-def measure_sets(question: Question, *, device: str, out: Path | None = None) -> Results:
+def measure_sets(question: ComparisonSettings, *, device: str, out: Path | None = None) -> Results:
     """Compare the two folders, and write the results to ``out`` if it is given.
 
     Until then, each clip's measurements are kept in ``OUT.measured``. A later call reuses them if
@@ -291,7 +297,7 @@ def measure_sets(question: Question, *, device: str, out: Path | None = None) ->
 
 
 def _rows(
-    question: Question, tasks: list[ClipPair], device: str, kept: ItemResults | None
+    question: ComparisonSettings, tasks: list[ClipPair], device: str, kept: ItemResults | None
 ) -> list[ItemRow]:
     """What is measured of every task, in their order."""
     measure = ClipMeasurer(question, device=device)
@@ -309,7 +315,7 @@ def _rows(
     return [rows[i] for i in range(len(tasks))] if kept is None else kept.rows(keys)
 
 
-def _key(question: Question, task: ClipPair, device: str) -> int:
+def _key(question: ComparisonSettings, task: ClipPair, device: str) -> int:
     """A number for everything that a row depends on: how it is measured, and of which files."""
     how = [question.metrics, question.frames, question.size, device]
     files = [question.c3d, question.c3d_mean]

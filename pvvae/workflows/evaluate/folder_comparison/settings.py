@@ -25,7 +25,7 @@ FIRST16 = "first16"
 
 
 @dataclass(frozen=True, kw_only=True)
-class Question:
+class ComparisonSettings:
     """Two folders, and how they are measured."""
 
     real: Path

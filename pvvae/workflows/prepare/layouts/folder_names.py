@@ -14,7 +14,7 @@ from typing import Any
 
 from pvvae.data.tables.reader import TableReader, json_object
 from pvvae.data.tables.row import side
-from pvvae.data.tables.text import KNOWN, lenient_text, matching
+from pvvae.data.tables.text import COLUMN_NAMES, lenient_text, matching
 from pvvae.errors import ConfigError
 from pvvae.run.progress import tracked
 from pvvae.workflows.prepare.sources import Fault, FoundSources, Source, walk
@@ -95,7 +95,7 @@ def with_recordings(found: FoundSources) -> FoundSources:
 
 def recording_in(facts: Mapping[str, Any]) -> str | None:
     """The source video that a sample's metadata names."""
-    values = (facts[name] for name in matching(facts, ("url", *KNOWN["video"])))
+    values = (facts[name] for name in matching(facts, ("url", *COLUMN_NAMES["video"])))
     return next((str(value) for value in values if value not in (None, "")), None)
 
 

@@ -10,7 +10,7 @@ from pvvae.data.file_names import printable
 from pvvae.data.tables.reader import TableReader
 from pvvae.data.tables.row import Row, side_in
 from pvvae.data.tables.text import (
-    KNOWN,
+    COLUMN_NAMES,
     LONGEST,
     captions_of,
     describe,
@@ -82,7 +82,7 @@ def choose_columns(path: Path, names: Sequence[str], chosen: Mapping[str, str]) 
         ConfigError: if no column has files, or a chosen one is missing.
     """
     found: dict[str, str] = {}
-    for role, usual in KNOWN.items():
+    for role, usual in COLUMN_NAMES.items():
         wanted = chosen.get(role)
         if wanted == "":
             continue
@@ -98,7 +98,7 @@ def choose_columns(path: Path, names: Sequence[str], chosen: Mapping[str, str]) 
         found |= {} if "label" in chosen else {"label": pair[0]}
         found = found if "caption" in chosen else {"caption": pair[1]} | found
     if "caption" not in chosen:
-        if "caption" not in found and (several := numbered(names, KNOWN["caption"])):
+        if "caption" not in found and (several := numbered(names, COLUMN_NAMES["caption"])):
             found["caption"] = several[0]
         if "caption" not in found and len(matching(names, WEBVID)) == len(WEBVID):
             (found["caption"],) = matching(names, ["name"])
@@ -192,7 +192,7 @@ def table_sources(
 
 def _film_column(names: Sequence[str], rows: Sequence[Row], columns: Columns) -> str | None:
     """The column that joins most clips: MSR-VTT's ``video_id`` is the clip, ``url`` its film."""
-    usual = matching(names, KNOWN["video"])
+    usual = matching(names, COLUMN_NAMES["video"])
     if columns.video is None or len(usual) == 1:
         return columns.video
     films = {n: len({row.text(n) or row.text(columns.file) for row in rows}) for n in usual}

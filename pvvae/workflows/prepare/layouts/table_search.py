@@ -18,7 +18,7 @@ from pvvae.data.shards.index import RECORDS
 from pvvae.data.tables.delimited import NAMES_FILE, first_cells
 from pvvae.data.tables.reader import JSON_SUFFIXES, TableReader
 from pvvae.data.tables.row import HELD_OUT, Row, RowFormError, fold_in, side, side_in
-from pvvae.data.tables.text import KNOWN, lenient_text, matching, role_in
+from pvvae.data.tables.text import COLUMN_NAMES, lenient_text, matching, role_in
 from pvvae.errors import ConfigError
 from pvvae.run.progress import tracked
 from pvvae.workflows.prepare.layouts.file_lookup import AmbiguousNameError, FileLookup, stem_of
@@ -43,7 +43,12 @@ UNRELATED = re.compile(
     re.IGNORECASE,
 )
 """Words that outweigh the rest of a name, as in ``train_log.csv``."""
-CONTENTS = (*KNOWN["label"], *KNOWN["caption"], *KNOWN["split"], *sorted(HELD_OUT))
+CONTENTS = (
+    *COLUMN_NAMES["label"],
+    *COLUMN_NAMES["caption"],
+    *COLUMN_NAMES["split"],
+    *sorted(HELD_OUT),
+)
 """Columns and JSON keys whose values the clips would lose."""
 PLACEHOLDERS = {
     "version https://git-lfs": "is only a pointer of Git LFS; run `git lfs pull`",

@@ -14,7 +14,7 @@ import numpy as np
 
 from pvvae.config.reading import expected_form, read_json, read_object
 from pvvae.errors import ConfigError, shown
-from pvvae.metrics.results import FILE, LOOKED_AT
+from pvvae.metrics.results import FILE, SHOWN_CLIPS_FILE
 from pvvae.metrics.score_catalog import plugin_labels
 from pvvae.run.completeness import lost_file
 from pvvae.run.declarations import interface_of, stage_order
@@ -258,7 +258,7 @@ class RunGroup:
 
         Without an evaluation, those of the validation during training; None if both are unknown.
         """
-        looked = self.clips.parent / LOOKED_AT if self.clips else None
+        looked = self.clips.parent / SHOWN_CLIPS_FILE if self.clips else None
         if looked is not None and looked.exists():
             seen = read_object(looked).get("observed")
             return int(seen) if seen else None

@@ -19,7 +19,7 @@ GAP, LINE = 8, 22
 MARK = (230, 57, 70)
 """Ours: red of the frame around what is enlarged."""
 
-BarPlace = tuple[Number | str, Number, Number, Number, Count]
+FigureCrop = tuple[Number | str, Number, Number, Number, Count]
 """Clip, frame, top, left and side of a square, in pixels of the clip."""
 
 
@@ -29,7 +29,7 @@ class FigureConfig:
 
     clips: tuple[Number | str, ...]
     """Indices of the evaluation clips to show, or ``text`` for a rendered page of small print."""
-    crops: tuple[BarPlace, ...] = ()
+    crops: tuple[FigureCrop, ...] = ()
     """[clip, frame, top, left, side] of each square that is enlarged; a clip without one is shown
     whole, in its middle."""
 
@@ -58,7 +58,7 @@ class SampleFigure:
     """Indices of the samples to show, from 0."""
     frames: tuple[Number, ...] = (0, 8, 16)
     """Indices of the frames to show. Ours: the ends and the middle of 17."""
-    crops: tuple[BarPlace, ...] = ()
+    crops: tuple[FigureCrop, ...] = ()
     """[sample, frame, top, left, side] of each square that is enlarged."""
 
     def __post_init__(self) -> None:
@@ -135,7 +135,7 @@ def enlarged(picture: Frames, factor: int) -> Frames:
     return picture.repeat(factor, axis=0).repeat(factor, axis=1)
 
 
-def check_inside(crops: Sequence[BarPlace], *, frames: int, size: int) -> None:
+def check_inside(crops: Sequence[FigureCrop], *, frames: int, size: int) -> None:
     """Refuse squares that reach beyond clips of ``frames`` frames and ``size`` pixels a side.
 
     Raises:
@@ -149,7 +149,7 @@ def check_inside(crops: Sequence[BarPlace], *, frames: int, size: int) -> None:
             )
 
 
-def _check_places(crops: Sequence[BarPlace], shown: Sequence[int | str], *, key: str) -> None:
+def _check_places(crops: Sequence[FigureCrop], shown: Sequence[int | str], *, key: str) -> None:
     for place in crops:
         if place[0] not in shown:
             raise ConfigError(f"{key}: {list(place)} is of {place[0]!r}, which is not shown")

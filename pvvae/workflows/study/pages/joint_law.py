@@ -17,7 +17,7 @@ from matplotlib.figure import Figure
 
 from pvvae import config as codec
 from pvvae import formats
-from pvvae.config.codec import ROOT, find_config
+from pvvae.config.codec import SHIPPED_CONFIGS, find_config
 from pvvae.files import write_json, write_text
 from pvvae.run.data_seen import value_at
 from pvvae.run.fingerprints import digest_of
@@ -342,7 +342,7 @@ def write_sizes(study: LawStudy, laws: Sequence[LawAnalysis], folder: Path) -> l
     if "size" not in variables:
         return []
     size, backbone = variables["size"], variables.get("backbone")
-    is_shipped = (ROOT / "sizes" / f"{size}.yaml").is_file()
+    is_shipped = (SHIPPED_CONFIGS / "sizes" / f"{size}.yaml").is_file()
     base = f"configs/sizes/{size}.yaml" if is_shipped else str(find_config(size).resolve())
     budgets: dict[float, dict[str, tuple[LawDesign, Advice]]] = {}
     for law in laws:

@@ -23,7 +23,7 @@ from pvvae.run.folder import is_finished, read_config, read_metrics
 from pvvae.workflows.study.outcomes import RateChoice
 from pvvae.workflows.study.spec.variations import Sweep
 
-FILE = "journal.jsonl"
+JOURNAL = "journal.jsonl"
 BEGAN = "began"
 """Only key of the line of an attempt that begins: its run's address."""
 
@@ -56,14 +56,14 @@ class Journal:
             shared: folders of other studies, and addresses of the runs that are taken from them:
                 only the lines about those runs are read from their journals.
         """
-        self._path = folder / FILE
+        self._path = folder / JOURNAL
         self._attempts: dict[str, list[Attempt]] = {}
         self._open: set[str] = set()  # addresses whose last attempt has not ended
         self._cut: set[str] = set()  # those of which an earlier one never did
         for line in _lines(self._path):
             self._read(line)
         for other, addresses in (shared or {}).items():
-            for line in _lines(other / FILE):
+            for line in _lines(other / JOURNAL):
                 if line.get(BEGAN, line.get("address")) in addresses:
                     self._read(line)
 

@@ -6,7 +6,7 @@ import pytest
 
 from launchers import cli
 from launchers.shipped_configs import successor
-from pvvae.config.codec import ROOT
+from pvvae.config.codec import SHIPPED_CONFIGS
 from tests.launchers.terminal import at_terminal
 
 
@@ -38,7 +38,7 @@ def test_configs_for_own_videos_are_listed_from_the_smallest_gpu_on_and_latte_la
 def test_superseded_configs_are_listed_last(capsys: pytest.CaptureFixture[str]) -> None:
     assert cli.main(["configs", "--all"]) == 0
     names = re.findall(r"^configs/(\S+)", capsys.readouterr().out, re.MULTILINE)
-    superseded = [successor(ROOT / name) is not None for name in names]
+    superseded = [successor(SHIPPED_CONFIGS / name) is not None for name in names]
     assert any(superseded) and superseded == sorted(superseded)
 
 

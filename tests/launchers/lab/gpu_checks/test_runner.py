@@ -10,7 +10,7 @@ import psutil
 
 from launchers.lab.gpu_checks import runner as module
 from launchers.lab.gpu_checks.results import NOT_POSSIBLE, GpuCheck, Words, machine, read_results
-from launchers.lab.gpu_checks.runner import give, named, programs_here
+from launchers.lab.gpu_checks.runner import named, programs_here, run_checks
 from tests.processes import ROOT
 
 KEYS = {"state", "figure", "bound", "source", "seconds", "cpu_seconds", "machine"}
@@ -29,12 +29,12 @@ def test_a_result_has_its_figure_and_is_not_made_twice(tmp_path: Path, monkeypat
         _check("bad", ("python", "raise SystemExit('no')")),
     ]
     results = tmp_path / "doctor.json"
-    first = {c.name: r for c, r in give(checks, results, minutes=1.0)}
+    first = {c.name: r for c, r in run_checks(checks, results, minutes=1.0)}
     assert (first["good"].state, first["good"].figure) == ("pass", "4.0 GiB")
     assert (first["bad"].state, first["bad"].figure) == ("fail", "no")
-    assert {c.name: r for c, r in give(checks, results, minutes=1.0)} == first
+    assert {c.name: r for c, r in run_checks(checks, results, minutes=1.0)} == first
     assert log.read_text() == "x"
-    assert next(give(checks[:1], results, minutes=1.0, again=True))[1].state == "pass"
+    assert next(run_checks(checks[:1], results, minutes=1.0, again=True))[1].state == "pass"
     assert log.read_text() == "xx"
     plain = json.loads(results.read_text())[machine()]
     assert plain.keys() == {"good", "bad"} and plain["bad"].keys() == KEYS
@@ -44,7 +44,7 @@ def test_a_failed_test_says_its_reason(tmp_path: Path, monkeypatch) -> None:
     monkeypatch.setitem(module.PROGRAMS, "python", ("python", "-c"))
     said = "FAILED tests/test_x.py::test_x - assert 1 == 2\\n1 failed in 3.00s"
     check = _check("x", ("python", f"print('{said}'); raise SystemExit(1)"))
-    ((_, result),) = give([check], tmp_path / "doctor.json", minutes=1.0)
+    ((_, result),) = run_checks([check], tmp_path / "doctor.json", minutes=1.0)
     assert (result.state, result.figure) == ("fail", said.partition("\\n")[0])
 
 
@@ -53,13 +53,16 @@ def test_what_was_cut_short_is_made_again_and_the_rest_is_left(tmp_path: Path, m
     endless = _check("endless", ("python", "while True: pass"))
     after = _check("after", ("python", "print(1)"))
     results = tmp_path / "doctor.json"
-    (_, cut), (_, left) = give([endless, after], results, minutes=1e-3)
+    (_, cut), (_, left) = run_checks([endless, after], results, minutes=1e-3)
     assert cut.state == "unfinished"
     assert left is None
     assert read_results(results)[machine()].keys() == {"endless"}
     short = _check("endless", ("python", "print(2)"))
     # What was too long comes last: it does not keep the others waiting.
-    assert [found.figure for _, found in give([short, after], results, minutes=1.0)] == ["1", "2"]
+    assert [found.figure for _, found in run_checks([short, after], results, minutes=1.0)] == [
+        "1",
+        "2",
+    ]
 
 
 def test_checks_that_are_named_are_made_anew_once_all_have_ended(
@@ -68,10 +71,10 @@ def test_checks_that_are_named_are_made_anew_once_all_have_ended(
     monkeypatch.setitem(module.PROGRAMS, "python", ("python", "-c"))
     log, results = tmp_path / "log", tmp_path / "doctor.json"
     checks = [_check(n, ("python", f"open({str(log)!r}, 'a').write({n!r})")) for n in "ab"]
-    list(give(checks[:1], results, minutes=1.0, again=True))
-    list(give(checks, results, minutes=1.0, again=True))
+    list(run_checks(checks[:1], results, minutes=1.0, again=True))
+    list(run_checks(checks, results, minutes=1.0, again=True))
     assert log.read_text() == "ab"
-    list(give(checks, results, minutes=1.0, again=True))
+    list(run_checks(checks, results, minutes=1.0, again=True))
     assert log.read_text() == "abab"
 
 
@@ -102,14 +105,14 @@ def test_tests_that_are_all_skipped_are_no_pass(tmp_path: Path, monkeypatch) -> 
     monkeypatch.setattr(module, "programs_here", lambda check: (check.on_cpu, ""))
     said = {"1 passed, 2 skipped in 0.1s": "pass", "2 skipped in 0.1s": "not possible here"}
     checks = [_check(state, ("pytest", f"print({line!r})")) for line, state in said.items()]
-    found = give(checks, tmp_path / "doctor.json", minutes=1.0)
+    found = run_checks(checks, tmp_path / "doctor.json", minutes=1.0)
     assert {check.name: result.state for check, result in found} == {s: s for s in said.values()}
 
 
 def test_a_measurement_that_is_not_possible_here_is_no_failure(tmp_path: Path, monkeypatch) -> None:
     monkeypatch.setitem(module.PROGRAMS, "measure", ("python", "-c"))
     check = _check("x", ("measure", f"print('wants two'); raise SystemExit({NOT_POSSIBLE})"))
-    ((_, result),) = give([check], tmp_path / "doctor.json", minutes=1.0)
+    ((_, result),) = run_checks([check], tmp_path / "doctor.json", minutes=1.0)
     assert (result.state, result.figure) == ("not possible here", "wants two")
 
 

@@ -14,14 +14,14 @@ from pvvae.training.monitoring.throughput import (
     device_named,
     peak_flops,
     say_attention,
-    usable,
+    usable_memory,
 )
 from tests.tiny import backbone_configs, discriminator_config
 
 
 def test_a_device_has_a_little_less_room_than_memory() -> None:
     for device in DEVICES.values():
-        assert 0.9 * device.memory < usable(device) < device.memory
+        assert 0.9 * device.memory < usable_memory(device) < device.memory
 
 
 def test_an_unknown_device_is_told_with_those_known() -> None:

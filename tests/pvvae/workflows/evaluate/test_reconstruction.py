@@ -12,7 +12,7 @@ from pvvae.metrics.pixel_errors import frame_psnr, frame_ssim
 from pvvae.metrics.results import PREDICTION_PROTOCOL
 from pvvae.model import PredictiveVAE
 from pvvae.workflows.evaluate import reconstruction as reconstruction_module
-from pvvae.workflows.evaluate.reconstruction import FRAMES, Examiner, summarise
+from pvvae.workflows.evaluate.reconstruction import FRAMES, ReconstructionScorer, summarise
 from tests.pvvae.metrics.small_i3d import Features
 from tests.tiny import backbone_configs, tiny_vae
 
@@ -28,11 +28,11 @@ class Nothing(nn.Module):
 
 
 @pytest.fixture
-def examiner(monkeypatch) -> Examiner:
+def examiner(monkeypatch) -> ReconstructionScorer:
     monkeypatch.setattr(fvd, "I3D", Features)
     monkeypatch.setattr(reconstruction_module, "LPIPS", lambda net: Nothing())
     vae = tiny_vae(backbone_configs()[0]).eval()
-    return Examiner(vae, vae, device=CPU, fvd_frames="all")
+    return ReconstructionScorer(vae, vae, device=CPU, fvd_frames="all")
 
 
 def clips(num: int) -> Tensor:
@@ -128,7 +128,9 @@ def test_originals_are_looked_at_once_where_a_folder_keeps_what_i3d_says(monkeyp
     vae = tiny_vae(backbone_configs()[0]).eval()
     rows, looks = [], []
     for folder in (None, tmp_path, tmp_path):
-        examiner = Examiner(vae, None, device=CPU, fvd_frames="all", real_features=folder)
+        examiner = ReconstructionScorer(
+            vae, None, device=CPU, fvd_frames="all", real_features=folder
+        )
         rows.append(examiner.examine(clips(1), number=0, latent=False)[0])
         looks.append(len(seen))
     assert looks == [2, 4, 5]

@@ -5,7 +5,7 @@ from typing import cast
 
 import pytest
 
-from pvvae.data.schedule import Bucket, BucketPer, MicroBatchSize, deal
+from pvvae.data.schedule import Bucket, BucketPer, MicroBatchSize, assign_batches
 from pvvae.training.loop import LoopConfig
 from pvvae.training.monitoring.throughput import device_named
 from pvvae.workflows.plan.compute import (
@@ -175,7 +175,7 @@ def test_dealt_by_flops_the_busiest_process_would_have_hardly_less_to_do(
                 schedule.draw(step, micro_batch).bucket for micro_batch in range(made.micro_batches)
             )
             micro_batches = tuple(sizes[made.buckets.index(bucket)] for bucket in drawn)
-            hands = deal(micro_batches, sp_groups=processes, mixed=made.mixed)
+            hands = assign_batches(micro_batches, sp_groups=processes, mixed=made.mixed)
             work = [len(hand.places) * flops[hand.bucket] for hand in hands]
             found += max(sum(work[mine::processes]) for mine in range(processes))
         return found

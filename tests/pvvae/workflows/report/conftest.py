@@ -12,7 +12,7 @@ from scipy.ndimage import gaussian_filter
 
 from pvvae import config as codec
 from pvvae.files import write_array, write_json
-from pvvae.metrics.results import FILE, LOOKED_AT, Results, Value
+from pvvae.metrics.results import FILE, SHOWN_CLIPS_FILE, Results, Value
 from pvvae.run.run import Run, RunConfig
 from tests.tiny import CONFIGS
 
@@ -159,7 +159,7 @@ def write_own(folder: Path, name: str, *, quality: float = 1.0, **changes: str) 
         made = gaussian_filter(clip(0), (0, quality, quality, 0))
         for kind, pixels in (("original", clip(0)), ("reconstruction", made)):
             write_array(run / f"clips/000000_{kind}.npy", pixels)
-        write_json(run / LOOKED_AT, {"step": 40, "observed": OBSERVED})
+        write_json(run / SHOWN_CLIPS_FILE, {"step": 40, "observed": OBSERVED})
 
 
 def write_runs(root: Path) -> Path:

@@ -7,12 +7,12 @@ from launchers.arguments import Parser
 from launchers.lab.bench.training import step, step_worker
 from launchers.lab.bench.training.plain_loop import PlainLoop
 from launchers.lab.bench.training.toy_data import make_shards
-from pvvae.config.codec import ROOT
+from pvvae.config.codec import SHIPPED_CONFIGS
 from pvvae.errors import ConfigError
 from pvvae.packages import HOME
 from stages import program
 
-CONFIG = ROOT / "lapped/cpu/cnn.yaml"
+CONFIG = SHIPPED_CONFIGS / "lapped/cpu/cnn.yaml"
 SMALL_WAN = "vae: {name: wan2.1, sizes: {base_dim: 4, num_res_blocks: 1}}"
 
 
@@ -38,7 +38,7 @@ def test_the_plain_loop_trains_the_peer(tmp_path):
 @pytest.mark.usefixtures("group")
 @pytest.mark.parametrize(("stage", "frozen"), [("predictive", False), ("decoder_finetune", True)])
 def test_the_step_has_no_gan_and_freezes_what_its_stage_does(stage, frozen, tmp_path):
-    parser, path, trainer_of = Parser(), ROOT / f"tiny/vit/{stage}.yaml", Mock()
+    parser, path, trainer_of = Parser(), SHIPPED_CONFIGS / f"tiny/vit/{stage}.yaml", Mock()
     step.declare(parser)
     arguments = parser.parse_args([str(path), "init=run", "discriminator.channels=8", "--busy"])
     config = program.load(path, step._words(arguments, (5, 32, 32), tmp_path)[2:])[1]
@@ -59,9 +59,9 @@ def test_two_checkouts_take_the_same_steps():
 @pytest.mark.parametrize(
     ("words", "message"),
     [
-        ((CONFIG, "--against", ROOT), "--against: .* is not a checkout"),
+        ((CONFIG, "--against", SHIPPED_CONFIGS), "--against: .* is not a checkout"),
         ((CONFIG, "--peer", "wan9"), "no model is called 'wan9'"),
-        ((ROOT / "tiny/cnn/latte.yaml", "--busy"), "does not train a VAE"),
+        ((SHIPPED_CONFIGS / "tiny/cnn/latte.yaml", "--busy"), "does not train a VAE"),
     ],
 )
 def test_mistakes_are_one_line(words, message):

@@ -7,7 +7,7 @@ import pytest
 from pvvae.data.video.video import write_video
 from pvvae.errors import ConfigError
 from pvvae.workflows.evaluate.folder_comparison.clips import ClipSets, open_sets
-from pvvae.workflows.evaluate.folder_comparison.settings import Question
+from pvvae.workflows.evaluate.folder_comparison.settings import ComparisonSettings
 from tests.toy_clips import moving_pattern
 
 
@@ -20,7 +20,9 @@ def fill(folder: Path, names: str, *, shape: tuple[int, int, int] = (9, 16, 16))
 
 
 def ask(folder: Path, *metrics: str, **more: Any) -> ClipSets:
-    return open_sets(Question(real=folder / "A", generated=folder / "B", metrics=metrics, **more))
+    return open_sets(
+        ComparisonSettings(real=folder / "A", generated=folder / "B", metrics=metrics, **more)
+    )
 
 
 def test_clips_of_one_name_are_pairs_whatever_their_format(tmp_path: Path) -> None:
@@ -29,7 +31,7 @@ def test_clips_of_one_name_are_pairs_whatever_their_format(tmp_path: Path) -> No
         (tmp_path / "B").mkdir(exist_ok=True)
         write_video(tmp_path / "B" / f"{name}.mp4", moving_pattern(0, frames=9, size=16), fps=8)
     sets = ask(tmp_path, "psnr", "fvd")
-    question = Question(real=tmp_path / "A", generated=tmp_path / "B", metrics=("psnr",))
+    question = ComparisonSettings(real=tmp_path / "A", generated=tmp_path / "B", metrics=("psnr",))
     assert [(a and a.name, b and b.name) for a, b in sets.tasks(question)] == [
         ("a.npy", "a.mp4"),
         ("b.npy", "b.mp4"),
@@ -41,7 +43,7 @@ def test_clips_of_one_name_are_pairs_whatever_their_format(tmp_path: Path) -> No
 def test_sets_need_no_pairs_and_no_equal_numbers(tmp_path: Path) -> None:
     fill(tmp_path / "A", "abc")
     fill(tmp_path / "B", "xy")
-    question = Question(real=tmp_path / "A", generated=tmp_path / "B", metrics=("kvd",))
+    question = ComparisonSettings(real=tmp_path / "A", generated=tmp_path / "B", metrics=("kvd",))
     tasks = open_sets(question).tasks(question)
     assert [(a and a.name, b and b.name) for a, b in tasks] == [
         ("a.npy", None),

@@ -19,7 +19,7 @@ from pvvae.metrics.results import Results
 from pvvae.workflows.evaluate.folder_comparison import comparison
 from pvvae.workflows.evaluate.folder_comparison.clips import ClipMeasurer, table
 from pvvae.workflows.evaluate.folder_comparison.comparison import measure_sets
-from pvvae.workflows.evaluate.folder_comparison.settings import Question
+from pvvae.workflows.evaluate.folder_comparison.settings import ComparisonSettings
 from tests.pvvae.metrics.small_c3d import write_small_c3d
 from tests.toy_clips import moving_pattern
 
@@ -48,7 +48,7 @@ def folders(clips: dict[str, tuple[Frames, Frames]], tmp_path: Path) -> Path:
 
 
 def ask(folder: Path, *metrics: str, b: str = "B", out: Path | None = None, **more: Any) -> Results:
-    question = Question(real=folder / "A", generated=folder / b, metrics=metrics, **more)
+    question = ComparisonSettings(real=folder / "A", generated=folder / b, metrics=metrics, **more)
     return measure_sets(question, device="cpu", out=out)
 
 

@@ -2,7 +2,7 @@
 
 from pathlib import Path
 
-from pvvae.workflows.study.runs.journal import FILE, Attempt, Journal
+from pvvae.workflows.study.runs.journal import JOURNAL, Attempt, Journal
 
 
 def attempt(address: str, *, failed: str = "", stopped: bool = False) -> Attempt:
@@ -18,7 +18,7 @@ def attempt(address: str, *, failed: str = "", stopped: bool = False) -> Attempt
 
 
 def test_a_line_after_one_that_a_kill_cut_is_not_lost(tmp_path: Path) -> None:
-    path = tmp_path / FILE
+    path = tmp_path / JOURNAL
     path.write_text('{"address": "cut by a ki')
     for address in ("A", "B"):
         Journal(tmp_path).add(attempt(address, failed="it broke"))
@@ -55,4 +55,4 @@ def test_of_another_study_only_the_runs_taken_from_it_are_read(tmp_path: Path) -
     assert (found.seconds("taken"), found.seconds("both")) == (10.0, 10.0)
     assert found.failed("failed there") == ""
     found.add(attempt("mine"))
-    assert "mine" not in (other / FILE).read_text()
+    assert "mine" not in (other / JOURNAL).read_text()
