@@ -1,72 +1,19 @@
-"""The options for tiles and for a budget of memory, which several commands share."""
+"""The options ``--tile``, ``--overlap`` and ``--no-tiles``, which several commands share."""
 
 import argparse
-import ctypes
-import os
-import re
-from contextlib import suppress
-from pathlib import Path
 from typing import TYPE_CHECKING
 
 from arch.ranges import Number, Pixels
 from launchers.arguments import number
-from launchers.doctor.host import available
+from launchers.memory_budget import (
+    room,
+)
 from pvvae.errors import ConfigError
 
 if TYPE_CHECKING:
     from pvvae.autoencoder.tiling import Tiling
     from pvvae.model import PredictiveVAE
     from pvvae.pretrained.stored_facts import Sizes
-
-
-USABLE_SHARE = 0.85
-"""The share of the free memory that is used. The rest is left to other programs."""
-STATUS = Path("/proc/self/status")
-
-
-def memory_size(word: str) -> int:
-    """Read 4GiB, 4G, 4GB or 500MiB as bytes. A bare number is in GiB."""
-    found = re.fullmatch(r"(\d{1,9}(?:\.\d*)?|\.\d+) *(?:([MGT])(i?B?))?", word.strip(), re.I)
-    if found is None or not float(found[1]):
-        raise argparse.ArgumentTypeError(f"must be a size such as 4GiB or 500MiB, got {word!r}")
-    base = 1000 if (found[3] or "").upper() == "B" else 1024
-    return int(float(found[1]) * base ** (2 + "MGT".index((found[2] or "G").upper())))
-
-
-def held(*, peak: bool = False) -> int:
-    """Bytes that this process holds on its device, now or at its peak; 0 where that is unknown."""
-    import torch
-
-    from pvvae import distributed
-
-    if (device := distributed.device()).type == "cuda":
-        return (torch.cuda.max_memory_reserved if peak else torch.cuda.memory_allocated)(device)
-    status = STATUS.read_text() if STATUS.is_file() else ""
-    found = re.search(rf"^{'VmHWM' if peak else 'VmRSS'}:\s*(\d+) kB", status, re.MULTILINE)
-    return 0 if found is None else int(found[1]) * 1024
-
-
-def release_freed_memory() -> None:
-    """Return the gaps in glibc's heap to the system. Buffers of single frames leave large ones."""
-    with suppress(AttributeError):  # other C libraries have no such call
-        ctypes.CDLL(None).malloc_trim(0)
-
-
-def room(budget: int | None) -> int:
-    """Bytes that this process may still take on its device, if it may hold ``budget`` in all."""
-    import torch
-
-    from pvvae import distributed
-
-    if (device := distributed.device()).type == "cuda":
-        torch.cuda.empty_cache()
-        free: int | None = torch.cuda.mem_get_info(device)[0]
-    else:
-        free = available()
-    if free is None:
-        free = os.sysconf("SC_PHYS_PAGES") * os.sysconf("SC_PAGE_SIZE") // 2
-    usable = int(USABLE_SHARE * free)
-    return usable if budget is None else min(usable, budget - held())
 
 
 def add_tiles(command: argparse.ArgumentParser, *, default: str) -> None:

@@ -15,7 +15,7 @@ from pvvae.errors import ConfigError
 from pvvae.run.interface import Input, Interface
 from pvvae.run.items import ResumableItems
 from pvvae.run.run import Run, RunConfig
-from pvvae.workflows.evaluate.stage import cramped, no_room, with_room
+from pvvae.workflows.evaluate.moving_camera import cramped, no_room, with_room
 from pvvae.workflows.prepare.crop_shards import crop_parts, index_crops, write_crops
 
 

@@ -1,6 +1,6 @@
 """The building blocks that the networks share. Read a network first, and look its layers up here.
 
-- ``causal_conv.py`` and ``resample.py`` have the CNN's convolutions and resampling.
+- ``causal_conv.py`` has the CNN's convolutions.
 - ``trunk.py`` has the VAE's Transformer blocks and rotary positions; ``patches.py`` makes patches.
 - ``latte_block.py`` has Latte's block, and ``conditioning.py`` embeds time, class and text.
 - ``attention`` has the attention kernels and masks.

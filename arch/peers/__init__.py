@@ -2,7 +2,8 @@
 
 Begin with ``diffusers.py``, which names the VAEs of diffusers, such as Wan and CogVideoX.
 ``adapter.py`` turns them into backbones. ``external.py`` runs any other VAE from a checkout of its
-code, and ``latte.py`` wraps diffusers' Latte. The trainable version of Wan is ``arch.wan``.
+code, and ``latte.py`` has two other implementations of Latte. The trainable version of Wan is
+``arch.wan``.
 """
 
 from arch.peers import diffusers as diffusers

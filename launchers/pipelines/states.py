@@ -21,12 +21,12 @@ from pvvae.errors import ConfigError
 from pvvae.run.completeness import lost_file, lost_weights
 from pvvae.run.data_seen import DIGITS, data_named, index_digest
 from pvvae.run.declarations import NamedInput
-from pvvae.run.discarding import RETRAINED, bring_back, set_aside
 from pvvae.run.fingerprints import fingerprint, recorded, replaced_versions
 from pvvae.run.folder import checkpoint_folders, is_begun, is_finished, newest_step, read_config
 from pvvae.run.inputs import OutOfDateError, changed_captions, in_words, inputs_of
 from pvvae.run.interface import Input
 from pvvae.run.outdated import matters, outdating
+from pvvae.run.replaced import RETRAINED, bring_back, set_aside
 from pvvae.run.resume import (
     WEIGHTS_ONLY,
     check_inputs,

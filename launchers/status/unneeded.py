@@ -22,7 +22,6 @@ from pvvae.run import checkpoints
 from pvvae.run.checkpoints import damage, read_manifest
 from pvvae.run.completeness import CHECKPOINT, FILES, MANIFEST, lost_weights, recorded_files
 from pvvae.run.data_seen import value_at
-from pvvae.run.discarding import PARTS, optimizer_bytes, remove_optimizer
 from pvvae.run.fingerprints import (
     REPLACED,
     digest_of,
@@ -33,6 +32,7 @@ from pvvae.run.fingerprints import (
 )
 from pvvae.run.folder import checkpoint_folders, is_finished, is_run, runs_below, step_of_folder
 from pvvae.run.inputs import inputs_of
+from pvvae.run.optimizer_states import PARTS, optimizer_bytes, remove_optimizer
 from pvvae.run.processes import lock_folder
 from pvvae.workflows.study.runs.staleness import A_RUN
 

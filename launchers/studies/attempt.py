@@ -24,7 +24,8 @@ from pvvae.files import names_in, write_text
 from pvvae.run.folder import is_finished
 from pvvae.run.processes import STOPPED
 from pvvae.workflows.study.outcomes import is_complete, mark_complete
-from pvvae.workflows.study.runs.journal import DIVERGED, Attempt, Journal, choose
+from pvvae.workflows.study.runs.journal import Attempt, Journal
+from pvvae.workflows.study.runs.rate_choice import DIVERGED, choose
 from pvvae.workflows.study.spec.entries import referred
 from pvvae.workflows.study.spec.expansion import Task
 from pvvae.workflows.study.spec.variations import RATE, Sweep

@@ -11,7 +11,8 @@ from launchers.studies.show import TrainingFlops, estimate
 from pvvae.errors import ConfigError
 from pvvae.run.processes import lock_folder
 from pvvae.workflows.study.runs.gathering import settle
-from pvvae.workflows.study.runs.journal import DIVERGED, Attempt, choose, stored_choice
+from pvvae.workflows.study.runs.journal import Attempt
+from pvvae.workflows.study.runs.rate_choice import DIVERGED, choose, stored_choice
 from pvvae.workflows.study.spec.expansion import Task, Trial
 
 

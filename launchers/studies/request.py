@@ -34,7 +34,8 @@ from pvvae.run.outdated import changes_under
 from pvvae.run.resume import MIGRATED, bound
 from pvvae.workflows.plan.measured import is_option
 from pvvae.workflows.study.outcomes import read_outcomes
-from pvvae.workflows.study.runs.journal import Journal, stored_choice
+from pvvae.workflows.study.runs.journal import Journal
+from pvvae.workflows.study.runs.rate_choice import stored_choice
 from pvvae.workflows.study.spec.entries import CONFIG, referred
 from pvvae.workflows.study.spec.expansion import (
     RUNS,

@@ -32,7 +32,7 @@ from pvvae.errors import ConfigError
 from pvvae.metrics.weight_catalog import C3D_MEAN, C3D_UCF101
 from pvvae.run.folder import is_run, read_config
 from pvvae.workflows.evaluate.clip_set import MANIFEST
-from pvvae.workflows.report.tables.comparison_figure import SampleFigure
+from pvvae.workflows.report.comparison_figure import SampleFigure
 
 # --- Training a row's VAE and Latte
 

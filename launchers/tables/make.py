@@ -33,8 +33,7 @@ from pvvae.pretrained.vae_source import peer_of
 from pvvae.run.data_seen import value_at
 from pvvae.run.folder import checkpoint_folders, is_run, read_config, run_of, step_of_folder
 from pvvae.workflows.pages.html_shell import Section
-from pvvae.workflows.report.paper_tables import TableSubject, write_tables
-from pvvae.workflows.report.tables.comparison_figure import (
+from pvvae.workflows.report.comparison_figure import (
     TEXT,
     Band,
     FigureConfig,
@@ -42,6 +41,7 @@ from pvvae.workflows.report.tables.comparison_figure import (
     SampleFigure,
     draw_figure,
 )
+from pvvae.workflows.report.paper_tables import TableSubject, write_tables
 from pvvae.workflows.report.tables.paper import Kind
 
 # --- Figure 3: reconstructions or samples side by side

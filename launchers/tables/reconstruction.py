@@ -19,7 +19,7 @@ from launchers.tables.plan import (
 )
 from pvvae.errors import ConfigError
 from pvvae.workflows.evaluate.clip_set import MANIFEST
-from pvvae.workflows.report.tables.comparison_figure import FigureConfig, check_inside
+from pvvae.workflows.report.comparison_figure import FigureConfig, check_inside
 
 
 @dataclass(frozen=True, kw_only=True)

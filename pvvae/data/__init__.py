@@ -3,7 +3,7 @@
 Begin at ``DataConfig`` and ``TrainingClips`` in ``clips.py``. ``schedule.py`` decides which samples
 and resolutions each step gets, mixes data sets, and divides a step among processes. ``loader.py``
 reads and augments the clips in worker processes, and ``mirroring.py`` says which must not be
-flipped. ``usage.py`` records epochs, and warns of idle processes.
+flipped. ``usage.py`` records epochs, and ``idle_processes.py`` warns of unused processes.
 
 For evaluation, ``held_out.py`` gives deterministic clips, and ``read_ahead.py`` prefetches them.
 ``validation_clips.py`` holds a run's validation set, and ``overlap.py`` warns if it was trained on.

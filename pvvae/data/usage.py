@@ -1,19 +1,15 @@
-"""How well a run uses its data and its processes: epochs, distinct clips and idle processes."""
+"""What a run's ``data.json`` records: its epochs, its distinct clips and how it crops them."""
 
-from bisect import bisect_left
 from collections.abc import Sequence
 from pathlib import Path
 from typing import Any
 
-from pvvae import distributed, formats
+from pvvae import formats
 from pvvae.config.reading import read_object
 from pvvae.data.schedule import Schedule
 from pvvae.errors import ConfigError
 from pvvae.files import write_json
 from pvvae.run.folder import checkpoint_folders, is_run, read_config
-from pvvae.run.progress import say
-
-# --- Epochs and distinct clips
 
 DATA_FILE = "data.json"
 """In the run folder: the :func:`data_facts`. Only they tell many epochs over few clips from few
@@ -81,45 +77,3 @@ def record_data(
     if is_run(run) and "data" in read_config(run) and crops_planes(run):
         facts[PLANAR] = True
     write_json(run / DATA_FILE, facts | known | formats.stamp())
-
-
-# --- Idle processes
-
-COMPARED_STEPS = 100
-"""The number of steps over which loads are compared. Ours: some hundredths of a second."""
-ALIKE = 1.01
-"""Loads within this factor count as equal. Ours: one hundredth is not worth a GPU."""
-WORTH_SAYING = 0.9
-"""Warn only if this share of the groups is enough. Ours: one idle GPU of 24 does not matter."""
-
-
-def enough_sp_groups(schedule: Schedule, sp_groups: int) -> int:
-    """The fewest sequence-parallel groups that take a step as fast as ``sp_groups`` do.
-
-    The busiest group's pixels decide. If the saving is small, the result is ``sp_groups``.
-    """
-    steps = range(min(schedule.steps, COMPARED_STEPS))
-
-    def most(number: int) -> int:
-        return sum(schedule.most_pixels(step, sp_groups=number) for step in steps)
-
-    bound = ALIKE * most(sp_groups)
-    fewest = 1 + bisect_left(range(1, sp_groups), True, key=lambda number: most(number) <= bound)
-    return fewest if fewest <= WORTH_SAYING * sp_groups else sp_groups
-
-
-def idle_line(processes: int, *, enough: int) -> str:
-    """The warning for a run that has more processes than it can use."""
-    return (
-        f"{processes} processes: the slowest has as much to do in a step as with {enough} "
-        "(see docs/cluster.md)"
-    )
-
-
-def say_idle(schedule: Schedule, *, sp_size: int) -> None:
-    """One line, if fewer processes would be as fast."""
-    if distributed.is_main():
-        processes = distributed.world_size()
-        enough = enough_sp_groups(schedule, processes // sp_size) * sp_size
-        if enough < processes:
-            say(idle_line(processes, enough=enough))

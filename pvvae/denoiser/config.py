@@ -27,9 +27,8 @@ from pvvae.pretrained.denoisers import check_denoiser_start, start_denoiser
 from pvvae.pretrained.text_encoder import TextConfig, encoder_size
 from pvvae.run.run import RunConfig
 from pvvae.training.branch import branch_point
-from pvvae.training.loop import LoopConfig
+from pvvae.training.loop import LoopConfig, TuningConfig
 from pvvae.training.monitoring.monitor import MonitorConfig
-from pvvae.training.trainer import TuningConfig
 
 
 @dataclass(frozen=True, kw_only=True)

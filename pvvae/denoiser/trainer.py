@@ -13,10 +13,11 @@ from torch import Tensor
 from arch.interface import Text
 from arch.layers.devices import to_device
 from pvvae import distributed, seeding
+from pvvae.data.idle_processes import say_idle
 from pvvae.data.latents.batches import LatentBatch, SourceCaptions
 from pvvae.data.latents.captions import REMEDY
 from pvvae.data.mirroring import names_a_side
-from pvvae.data.usage import record_data, say_idle
+from pvvae.data.usage import record_data
 from pvvae.data.validation_clips import TEST, ValidationSplit
 from pvvae.denoiser.config import DenoiserTrainingConfig, build_denoiser, open_latents
 from pvvae.denoiser.data_fit import DenoiserFit

@@ -8,13 +8,13 @@ from typing import Any
 from pvvae.errors import ConfigError
 from pvvae.pretrained.weight_files import model_folder
 from pvvae.run.declarations import interface_of
-from pvvae.run.discarding import version_read_by
 from pvvae.run.fingerprints import path_in_run
 from pvvae.run.folder import checkpoint_folders, is_finished, is_run, read_config, run_of
 from pvvae.run.inputs import in_words
 from pvvae.run.interface import VAES, Output
 from pvvae.run.outdated import changes_under
 from pvvae.run.progress import say
+from pvvae.run.replaced import version_read_by
 
 Runs = dict[Path, dict[str, Any]]
 """Stored configs by run folder."""

@@ -2,14 +2,15 @@
 
 Begin at ``Run`` in ``run.py``, which writes the folder; ``folder.py`` reads it, and ``resume.py``
 decides which settings may change. ``checkpoints.py`` writes and prunes checkpoints, whose tensors
-``fragments.py`` stores. ``items.py`` resumes stages without steps. ``completeness.py`` notices lost
-files, ``discarding.py`` moves replaced runs aside, and ``quarantine.py`` lists unusable clips.
+``fragments.py`` stores and ``optimizer_states.py`` thins out. ``items.py`` resumes stages without
+steps. ``completeness.py`` notices lost files, ``replaced.py`` moves replaced runs aside, and
+``quarantine.py`` lists unusable clips.
 
 A stage declares its inputs with ``interface.py``, and ``declarations.py`` looks them up.
 ``fingerprints.py`` and ``data_seen.py`` hash them, ``inputs.py`` finds those that changed, and
 ``outdated.py`` decides whether that outdates the run.
 
 ``progress.py`` prints messages and bars, and ``tracking.py`` logs to wandb and trackio.
-``processes.py`` has locks and stop requests, ``group_hang.py`` ends hung runs, and ``workers.py``
-is a process pool. The training loop is in ``pvvae.training``.
+``processes.py`` has locks and stop requests, and ``group_hang.py`` ends hung runs. The training
+loop is in ``pvvae.training``.
 """

@@ -1,12 +1,10 @@
-"""The interface between the training loop and what it trains, and the ``tuning`` settings."""
+"""The interface between the training loop and what it trains."""
 
-from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, Protocol
 
 from torch import Tensor
 
-from arch.ranges import Count
 from pvvae.run import checkpoints
 from pvvae.run.quarantine import Quarantine
 from pvvae.training.monitoring.throughput import Wait, Work
@@ -47,19 +45,3 @@ class Trainer(Protocol):
 
     def load(self, folder: Path) -> None:
         """Restore the state from the checkpoint in ``folder``."""
-
-
-@dataclass(frozen=True, kw_only=True)
-class TuningConfig:
-    """What ``tune=true`` sets. It needs ``pvvae`` or slurm.sbatch to start the run.
-
-    With it, a run asks its launcher for the fastest options.
-    """
-
-    folder: str
-    """Folder that caches the fastest options found for each stage, network and GPU type."""
-    keep: tuple[str, ...] = ()
-    """Dotted config keys that tuning must not change."""
-    steps: Count | None = None
-    """Total steps of all runs that share the tuned options, used to decide whether tuning saves
-    more time than it takes; null counts only this run's steps."""

@@ -32,9 +32,8 @@ from pvvae.pretrained.widening import is_narrower, widen
 from pvvae.run.folder import is_run, run_of
 from pvvae.run.interface import HELD_OUT, OPTIONAL_CLIPS, TRAIN, UNRECORDED, Input
 from pvvae.run.run import RunConfig
-from pvvae.training.loop import LoopConfig
+from pvvae.training.loop import LoopConfig, TuningConfig
 from pvvae.training.monitoring.monitor import MonitorConfig
-from pvvae.training.trainer import TuningConfig
 from pvvae.vae.objective import ObjectiveConfig, build_pixel_losses
 from pvvae.vae.plugins import Grid
 from pvvae.vae.regularized import regularized

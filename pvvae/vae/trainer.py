@@ -13,8 +13,9 @@ from arch.interface import Backbone, bottleneck_of
 from pvvae import distributed
 from pvvae.config.reading import expected_form, read_object
 from pvvae.data.clips import ClipBatch
+from pvvae.data.idle_processes import say_idle
 from pvvae.data.shards.subset import subset_videos
-from pvvae.data.usage import record_data, say_idle
+from pvvae.data.usage import record_data
 from pvvae.distributed.collectives import divide_by_sp_size
 from pvvae.distributed.micro_batches import own_micro_batches, sp_group_and_count
 from pvvae.engine import Engine, KernelFlags, compile_static, share_clips, step_all_or_none

@@ -43,7 +43,8 @@ from pvvae.workflows.evaluate.continuation import (
     is_complete,
 )
 from pvvae.workflows.evaluate.judges import Judges
-from pvvae.workflows.evaluate.stage import MovingCameraConfig, finish_with_results
+from pvvae.workflows.evaluate.moving_camera import MovingCameraConfig
+from pvvae.workflows.evaluate.stage import finish_with_results
 
 SHOWN = 8
 """Clips in ``samples.mp4``. Ours: a row that fits a screen."""

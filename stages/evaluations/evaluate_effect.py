@@ -27,7 +27,8 @@ from pvvae.run.interface import Input, Interface
 from pvvae.run.items import ItemResults, ItemRow, ResumableItems
 from pvvae.run.run import Run
 from pvvae.workflows.evaluate.futures import moving_errors, predicted_flow_errors, predicted_motion
-from pvvae.workflows.evaluate.stage import MovingCameraConfig, finish_with_results
+from pvvae.workflows.evaluate.moving_camera import MovingCameraConfig
+from pvvae.workflows.evaluate.stage import finish_with_results
 
 
 @Interface(

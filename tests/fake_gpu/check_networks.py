@@ -1,4 +1,5 @@
-"""One micro-batch of every full-size network and of every size, forward and backward with its losses."""
+"""One micro-batch of every full-size network and of every size, forward and backward with its
+losses."""
 
 import functools
 from pathlib import Path

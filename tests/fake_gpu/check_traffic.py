@@ -1,4 +1,5 @@
-"""Bytes that the operators of a full-size micro-batch read and write, counted from shapes and strides.
+"""Bytes that the operators of a full-size micro-batch read and write, counted from shapes and
+strides.
 
 Nothing is timed. ``python -m tests.fake_gpu flash4 -s tests/fake_gpu/check_traffic.py`` prints the
 tables. An operator counts as one launch, and the optimizer's step is left out.

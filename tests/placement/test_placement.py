@@ -30,7 +30,7 @@ def simulated_gpu(tmp_path: Path) -> Callable[..., None]:
 
 @pytest.mark.timeout(900)
 def test_stages_and_the_doctors_checks_keep_their_tensors_on_the_right_device(simulated_gpu):
-    engine = ("test_engine.py", "test_activation_checkpointing.py")
+    engine = ("test_engine.py", "test_segments_activation_checkpointing.py")
     own = ("tests/placement/on_gpu.py", "tests/placement/commands_on_gpu.py")
     simulated_gpu(*own, *(f"tests/pvvae/engine/{name}" for name in engine))
 

@@ -26,7 +26,8 @@ STAGES = {
     "decoder_finetune": VAE,
     "latte": COMMON | {"slots": 4},
 }
-"""Averages, GAN, two micro-batches a process, several shapes (see ``short.py``), several kinds of steps."""
+"""Averages, GAN, two micro-batches a process, several shapes (see ``short.py``), several kinds of
+steps."""
 
 
 @pytest.fixture(scope="module")

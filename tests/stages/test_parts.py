@@ -12,8 +12,8 @@ pytestmark = [pytest.mark.matrix, pytest.mark.timeout(900)]
 
 COMMON = ["init=null", "steps=4", "objective.weight_lpips=0", *SMOOTH]
 WAYS = {1: 2, 4: 3}
-"""Micro-batches, and processes that share them: one batch each, of which some are copies that do not count;
-two each, with clips of several micro-batches."""
+"""Micro-batches, and processes that share them: one batch each, of which some are copies that do
+not count; two each, with clips of several micro-batches."""
 NAMES = ("mse", "diff", "kl", "gan", "discriminator", "gan_scale", "gradient_norm", "grad_rec")
 
 

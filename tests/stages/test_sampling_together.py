@@ -1,4 +1,5 @@
-"""Several processes make the samples of one: each its own, or all of a sequence-parallel group each of them."""
+"""Several processes make the samples of one: each its own, or all of a sequence-parallel group each
+of them."""
 
 from pathlib import Path
 
@@ -21,7 +22,8 @@ ONWARD = ["num=1", "sampler.steps=3", "frames=25", "known=2"]
 
 @pytest.fixture(scope="module")
 def runs(shards: Path, tmp_path_factory: pytest.TempPathFactory) -> Path:
-    """Samples by one process, then by two and by a sequence-parallel group of two; and online training by two."""
+    """Samples by one process, then by two and by a sequence-parallel group of two; and online
+    training by two."""
     folder = tmp_path_factory.mktemp("together")
     vae = vae_run(folder / "vae")
     latents = cache(shards, folder, vae)
@@ -37,12 +39,12 @@ def runs(shards: Path, tmp_path_factory: pytest.TempPathFactory) -> Path:
     alone = ["-m", "tests.stages.worker", str(shards), str(folder)]
     run_group([*alone, " ".join(["many", "generate", *words, *MANY])], processes=1)
     run_stage("latte", shards, folder, f"run={folder}/learned", *learn)
-    sp_size = "sequence_parallel=2"
+    shared = "sequence_parallel=2"
     jobs = [
         ["many_by_two", "generate", *words, *MANY],
-        ["many_by_team", "generate", *words, *MANY, sp_size],
-        ["long_by_team", "generate", *words, *LONG, sp_size],
-        ["onward_by_team", "generate", *words, *ONWARD, sp_size],
+        ["many_shared", "generate", *words, *MANY, shared],
+        ["long_shared", "generate", *words, *LONG, shared],
+        ["onward_shared", "generate", *words, *ONWARD, shared],
         ["learned_by_two", "latte", *learn, "engine.zero_stage=2"],
     ]
     worker = ["-m", "tests.stages.worker", str(shards), str(folder), *map(" ".join, jobs)]
@@ -62,8 +64,8 @@ def test_two_processes_make_the_samples_of_one(runs):
 
 @pytest.mark.parametrize("name", ["many", "long", "onward"])
 def test_an_sp_group_makes_the_samples_of_one_process_within_rounding(name, runs):
-    one, sp_size = clips(runs / name), clips(runs / f"{name}_by_team")
-    for a, b in zip(one, sp_size, strict=True):
+    one, shared = clips(runs / name), clips(runs / f"{name}_shared")
+    for a, b in zip(one, shared, strict=True):
         assert a.std() > 0
         assert np.abs(a.astype(int) - b.astype(int)).max() <= 1  # a level of 256
 

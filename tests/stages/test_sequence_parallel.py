@@ -33,17 +33,17 @@ ALONE = {
 }
 """Runs of one process, by name."""
 SHARED = {
-    "team0": "full engine.zero_stage=0",
-    "team1": "full engine.zero_stage=1",
-    "team2": "full engine.zero_stage=2",
-    "team3": "full engine.zero_stage=3",
-    "teamsample": "sample",
-    "teamcausal": "causal",
-    "teamlong": "long engine.zero_stage=3",
-    "teamoverlap": "full engine.overlap=true",
-    "teamfrozen": "frozen",
-    "teamlatte": "latte",
-    "teamlatte3": "latte engine.zero_stage=3",
+    "group0": "full engine.zero_stage=0",
+    "group1": "full engine.zero_stage=1",
+    "group2": "full engine.zero_stage=2",
+    "group3": "full engine.zero_stage=3",
+    "groupsample": "sample",
+    "groupcausal": "causal",
+    "grouplong": "long engine.zero_stage=3",
+    "groupoverlap": "full engine.overlap=true",
+    "groupfrozen": "frozen",
+    "grouplatte": "latte",
+    "grouplatte3": "latte engine.zero_stage=3",
 }
 """Runs of a sequence-parallel group of two, each like one of ALONE."""
 LOSSES = {
@@ -55,7 +55,11 @@ LOSSES = {
 NEAR = {"gan": 3e-4}
 """Absolute tolerance where it is not 1e-7: logits of both signs cancel in the GAN's loss, so its
 rounding is that of the hinge's margin, 1, and not of its own size (7e-5 after six steps)."""
-TEAMS = {"teams2": "full", "teamssample": "sample engine.zero_stage=3", "teamslatte": "latte"}
+TWO_GROUPS = {
+    "groups2": "full",
+    "groupssample": "sample engine.zero_stage=3",
+    "groupslatte": "latte",
+}
 """Runs of two sequence-parallel groups of two."""
 PARTS = (
     "full engine.zero_stage=1 until=3",
@@ -67,7 +71,7 @@ PARTS = (
 
 @pytest.fixture(scope="module")
 def runs(tmp_path_factory: pytest.TempPathFactory, group: None) -> Path:
-    folder = tmp_path_factory.mktemp("teams")
+    folder = tmp_path_factory.mktemp("groups")
     shards = pack_toy_clips(folder / "toy")
     long = pack_toy_clips(folder / "toy33", frames=33)
 
@@ -94,13 +98,13 @@ def runs(tmp_path_factory: pytest.TempPathFactory, group: None) -> Path:
     with contextlib.suppress(Killed), dying_at(3):
         run_stage(stage, shards, folder, f"run={folder}/changing", *extra[:-1])
     by_group(SHARED | {"changing": PARTS[1]}, 2)
-    by_group(TEAMS | {"changing": PARTS[2]}, 4)
+    by_group(TWO_GROUPS | {"changing": PARTS[2]}, 4)
     return folder
 
 
-@pytest.mark.parametrize("name", [*SHARED, *TEAMS])
+@pytest.mark.parametrize("name", [*SHARED, *TWO_GROUPS])
 def test_an_sp_group_sees_what_one_process_sees(runs, name):
-    alone = (SHARED | TEAMS)[name].split()[0]
+    alone = (SHARED | TWO_GROUPS)[name].split()[0]
     for loss in LOSSES.get(alone, NAMES):
         expected = curve(runs / alone, loss)
         assert len(expected) >= 3
@@ -108,9 +112,9 @@ def test_an_sp_group_sees_what_one_process_sees(runs, name):
         assert curve(runs / name, loss) == near
 
 
-@pytest.mark.parametrize("name", [*SHARED, *TEAMS])
+@pytest.mark.parametrize("name", [*SHARED, *TWO_GROUPS])
 def test_it_measures_the_same_on_held_out_clips(runs, name):
-    alone = (SHARED | TEAMS)[name].split()[0]
+    alone = (SHARED | TWO_GROUPS)[name].split()[0]
     for value in ("flow",) if alone == "latte" else ("psnr", "prediction_mse", "lpips"):
         expected = curve(runs / alone, value, kind="held_out")
         assert len(expected) == 4
@@ -118,9 +122,9 @@ def test_it_measures_the_same_on_held_out_clips(runs, name):
         assert found == pytest.approx(expected, rel=1e-4)
 
 
-@pytest.mark.parametrize("name", ["team2", "teamsample", "teams2", "teamssample"])
+@pytest.mark.parametrize("name", ["group2", "groupsample", "groups2", "groupssample"])
 def test_it_counts_each_clip_once(runs, name):
-    alone = (SHARED | TEAMS)[name].split()[0]
+    alone = (SHARED | TWO_GROUPS)[name].split()[0]
     for value in ("latent_mean_first", "latent_std_first", "latent_std_later", "channels_active"):
         expected = curve(runs / alone, value)
         assert curve(runs / name, value) == pytest.approx(expected, rel=1e-4, abs=1e-7)

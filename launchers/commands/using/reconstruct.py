@@ -7,7 +7,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from arch.ranges import Length
-from launchers import tile_options
+from launchers import memory_budget
 from launchers.arguments import UNTOUCHED, add_command, existing_file, number
 from launchers.doctor.findings import in_bytes
 from launchers.outputs import add_overwrite, check_ending, check_output
@@ -76,7 +76,7 @@ def add(commands: "Commands") -> None:
     add_tiles(reconstruct, default="a Transformer's training size, or what fits into memory")
     reconstruct.add_argument(
         "--memory",
-        type=tile_options.memory_size,
+        type=memory_budget.memory_size,
         metavar="SIZE",
         help="the most memory to use on the GPU, or without one in the whole process, such as "
         "4GiB; default: what is free",
@@ -128,7 +128,7 @@ def _reconstruct(arguments: argparse.Namespace) -> int:
         print(f"note: {note}")
     del vae, memory
     _report_artefacts(arguments, watcher)
-    if arguments.memory is not None and (peak := tile_options.held(peak=True)):
+    if arguments.memory is not None and (peak := memory_budget.held(peak=True)):
         print(f"peak memory: {in_bytes(peak)}, with a budget of {in_bytes(arguments.memory)}")
     return 0
 
@@ -176,7 +176,7 @@ def _within_memory(
         tile = arguments.tile is None and not arguments.no_tiles
         return memory.fitted(wanted, room, shorten=arguments.frames is None, tile=tile)
 
-    room = tile_options.room(arguments.memory)
+    room = memory_budget.room(arguments.memory)
     cuts = fitted(room)
     if not memory.fits(cuts, room):
         _say_too_little(arguments, needed=memory.needed(cuts, room), room=room)
@@ -190,7 +190,7 @@ def _within_memory(
                 raise
             cause = shown(str(error) or "none was left", 120)
         gc.collect()  # only now has the traceback let go of the failed attempt's tensors
-        room = min(tile_options.room(arguments.memory), room, memory.needed(cuts, room)) * 2 // 3
+        room = min(memory_budget.room(arguments.memory), room, memory.needed(cuts, room)) * 2 // 3
         failed, cuts = cuts, fitted(room)
         if cuts == failed:
             raise ConfigError(
@@ -203,7 +203,7 @@ def _say_too_little(arguments: argparse.Namespace, *, needed: int, room: int) ->
     """Refuse a budget that cannot be kept. Without one, warn and try, since this is an estimate."""
     from pvvae.run.progress import say
 
-    total, remedy = needed + tile_options.held(), _remedy(arguments)
+    total, remedy = needed + memory_budget.held(), _remedy(arguments)
     if arguments.memory is not None and total > arguments.memory:
         raise ConfigError(
             f"--memory: this VAE and video need at least {in_bytes(total)}, which is more than "
@@ -254,7 +254,7 @@ def _write(
                     yield recon[i].copy()  # a view would keep the chunk alive during the next
                     bar.update(1)
                 del clip, recon
-                tile_options.release_freed_memory()
+                memory_budget.release_freed_memory()
 
         write_video(
             arguments.out,

@@ -18,7 +18,7 @@ from typing import TYPE_CHECKING, Any
 from arch.ranges import Count, Length, Number, Pixels
 from launchers.arguments import clip_of, existing_file, number
 from launchers.lab.bench.models import builder, declare_models
-from launchers.tile_options import memory_size
+from launchers.memory_budget import memory_size
 from pvvae.errors import ConfigError, said_of
 
 if TYPE_CHECKING:

@@ -33,8 +33,7 @@ from pvvae.data.shards.samples import (
 from pvvae.data.shards.tars import is_intact
 from pvvae.data.video.conversion import Looked, everything
 from pvvae.data.video.images import IMAGE_SUFFIXES, read_image
-from pvvae.data.video.moments import nearest
-from pvvae.data.video.seeking import frame_times
+from pvvae.data.video.seeking import frame_times, nearest
 from pvvae.data.video.video import Frames, count_frames, probe, read_frames
 from pvvae.errors import ConfigError
 from pvvae.run.progress import say

@@ -5,8 +5,8 @@ import functools
 from collections.abc import Callable
 from dataclasses import dataclass
 
+from pvvae.data.idle_processes import enough_sp_groups
 from pvvae.data.schedule import Bucket
-from pvvae.data.usage import enough_sp_groups
 from pvvae.engine import Recomputed
 from pvvae.training.monitoring.throughput import Device, usable_memory
 from pvvae.workflows.plan import ENCODING

@@ -4,8 +4,8 @@ import dataclasses
 from collections.abc import Sequence
 from typing import Any
 
+from pvvae.data.idle_processes import idle_line
 from pvvae.data.schedule import Bucket
-from pvvae.data.usage import idle_line
 from pvvae.engine import Recomputed
 from pvvae.training.monitoring.throughput import RESERVED
 from pvvae.workflows.plan.floors import OF_PEAK
@@ -33,8 +33,9 @@ What this rests on
             losses, on tensors without memory: forward, and backward as it runs, not as a multiple.
             Two for a multiplication and an addition; norms and activation functions count nothing.
   Dropping  FLOPs are means over the numbers of dropped groups, memory is that of dropping none.
-  Memory    All tensors alive at the worst moment of a micro-batch, with the GAN if there is one, attention
-            in fused kernels; what lasts, and what is saved for or passes in the backward pass.
+  Memory    All tensors alive at the worst moment of a micro-batch, with the GAN if there is one,
+            and attention in fused kernels; what lasts, and what is saved for or passes in the
+            backward pass.
             {reserved:.0%} of {memory:.0f} GB is left to CUDA, NCCL, workspaces
             and fragments (ours). ZeRO as in DeepSpeed 0.19.8, which does not run bf16 at stage 0.
   Time      The slowest GPU of each step that the stage's schedule draws, at {fraction:.0%} of the
@@ -50,7 +51,7 @@ What this rests on
             Without data, stored clips are 16:9 and fill the largest bucket.
             Each is decoded from the key frame before its start.
   CPUs      {cpus} (--cpus), {threads} (--hyperthreads).
-  Disk      {keep} kept checkpoints, the best, and the one being written; shards of all GPUs."""  # noqa: E501
+  Disk      {keep} kept checkpoints, the best, and the one being written; shards of all GPUs."""
 
 
 def text(plan: Plan, *, title: str, own_fraction: bool) -> str:

@@ -5,7 +5,8 @@ Begin with ``pack`` in ``pack.py``, which takes the options of ``settings.py`` t
 - ``layouts`` lists a data set as ``Source`` objects (``sources.py``); ``headers.py`` probes them.
 - ``splitting.py`` chooses the held-out videos, and ``forecast.py`` checks the free disk space.
 - ``cutting.py`` cuts and encodes clips, and ``writing.py`` writes them into tars. A unit is a group
-  of sources that one process packs together; ``records.py`` records what each unit holds.
+  of sources that one process of ``workers.py`` packs together; ``records.py`` records what each
+  unit holds.
 - ``duplicates.py`` finds copies, ``folder.py`` writes the index, and ``report.py`` the summary.
 
 ``folder.py`` and ``earlier_packs.py`` resume or extend a pack, and ``cooperation.py`` lets several

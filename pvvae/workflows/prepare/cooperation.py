@@ -16,10 +16,10 @@ from pvvae.data.video.timeline import Listing
 from pvvae.errors import ConfigError
 from pvvae.files import write_text
 from pvvae.run.progress import say, tracked
-from pvvae.run.workers import work_off
 from pvvae.workflows.prepare.headers import AT_ONCE, Header, SourcesFrom, header_jobs, read_job
 from pvvae.workflows.prepare.settings import PackSettings
 from pvvae.workflows.prepare.sources import Check, Source
+from pvvae.workflows.prepare.workers import work_off
 
 # --- File locks
 

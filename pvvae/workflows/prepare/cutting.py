@@ -15,10 +15,11 @@ from numpy.typing import NDArray
 from pvvae.data.shards.tars import sealed
 from pvvae.data.video.clip_files import read_array
 from pvvae.data.video.conversion import EXACT, tag_colours
-from pvvae.data.video.crops import resize_short_side, with_cuts
+from pvvae.data.video.crops import resize_short_side
 from pvvae.data.video.encoders import REPEATABLE, SLOWEST
 from pvvae.data.video.flaws import FlawFinder
-from pvvae.data.video.moments import evenly, uneven_times
+from pvvae.data.video.scene_cuts import with_cuts
+from pvvae.data.video.seeking import evenly, uneven_times
 from pvvae.data.video.timeline import Listing
 from pvvae.data.video.video import Frames
 from pvvae.errors import ConfigError

@@ -14,7 +14,8 @@ from PIL import Image
 
 from pvvae import formats
 from pvvae.config.reading import read_object
-from pvvae.data.video.crops import CropBox, crop_resize, hard_cuts, resize_to_cover
+from pvvae.data.video.crops import CropBox, crop_resize, resize_to_cover
+from pvvae.data.video.scene_cuts import hard_cuts
 from pvvae.data.video.video import SAMPLE_FPS, Frames
 from pvvae.errors import ConfigError
 from pvvae.files import write_array, write_json

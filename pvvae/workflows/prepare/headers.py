@@ -16,15 +16,15 @@ from pvvae.data.shards.tars import Extent, digest_of_ends, read_extent
 from pvvae.data.video.clip_files import read_array
 from pvvae.data.video.decoding import from_first_key, opened
 from pvvae.data.video.images import check_image, frames_in_folder
-from pvvae.data.video.moments import EVEN, uneven_times
+from pvvae.data.video.seeking import EVEN, uneven_times
 from pvvae.data.video.timeline import read_listing
 from pvvae.data.video.video import probe
 from pvvae.errors import ConfigError
 from pvvae.run.progress import tracked
-from pvvae.run.workers import work_off
 from pvvae.workflows.prepare.cutting import too_short
 from pvvae.workflows.prepare.settings import PackSettings
 from pvvae.workflows.prepare.sources import Check, Source, reason_of
+from pvvae.workflows.prepare.workers import work_off
 
 # --- Content keys and exact duplicates
 

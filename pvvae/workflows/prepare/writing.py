@@ -18,13 +18,13 @@ from pvvae.data.video.seeking import key_every
 from pvvae.data.video.video import probe
 from pvvae.errors import ConfigError
 from pvvae.files import names_in, write_text
-from pvvae.run.workers import work_off
 from pvvae.workflows.prepare.cooperation import unit_lock
 from pvvae.workflows.prepare.cutting import Cutting, Stored, stored
 from pvvae.workflows.prepare.duplicates import ends_and_middle
 from pvvae.workflows.prepare.records import ClipPlace, SourceRecord, Unit, read_units, unit_lines
 from pvvae.workflows.prepare.settings import PackSettings
 from pvvae.workflows.prepare.sources import Member, Source, reason_of
+from pvvae.workflows.prepare.workers import work_off
 
 # --- Writing tars
 

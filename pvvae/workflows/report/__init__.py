@@ -2,7 +2,8 @@
 
 - ``runs`` builds the page on a folder of runs, serves it live, and compares evaluations.
 - ``tables`` builds tables of scores, and renders them as text, Markdown, HTML or LaTeX.
-- ``paper_tables.py`` writes the files of the paper's Tables 1 and 2 from evaluation results.
+- ``paper_tables.py`` writes the files of the paper's Tables 1 and 2 from evaluation results, and
+  ``comparison_figure.py`` draws its Figure 3.
 - ``data_set.py`` writes the page of ``pvvae data inspect``.
 - ``model_cards.py`` writes the model cards that ``pvvae push`` uploads.
 - ``overfit_page.py`` builds the page of the overfitting test.

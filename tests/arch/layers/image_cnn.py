@@ -7,10 +7,9 @@ import torch.nn.functional as F
 from einops import rearrange, reduce, repeat
 from torch import Tensor, nn
 
-from arch.cnn import CNN, FrameAttention, ResBlock
+from arch.cnn import CNN, Downsample, FrameAttention, ResBlock, Upsample
 from arch.layers.causal_conv import CausalConv3d
 from arch.layers.devices import EPS, ChannelRMSNorm
-from arch.layers.resample import Downsample, Upsample
 
 
 class ImageCNN:

@@ -7,13 +7,14 @@ import torch
 from torch import nn
 from torch.profiler import ProfilerActivity, profile
 
+from arch import cnn
+from arch.cnn import Downsample
 from arch.lapped.blocks import ConvBlock
 from arch.lapped.transform import PATCH, deblock
-from arch.layers import causal_conv, devices, resample
+from arch.layers import causal_conv, devices
 from arch.layers.causal_conv import CausalConv3d
 from arch.layers.devices import ChannelRMSNorm, Linear
 from arch.layers.patches import from_patches, to_patches
-from arch.layers.resample import Downsample
 
 
 class Function(nn.Module):
@@ -80,7 +81,7 @@ def test_the_repeated_first_frame_collects_the_gradients_of_its_copies():
 @torch.no_grad()
 def test_the_shortcut_as_a_product_is_the_average(monkeypatch):
     monkeypatch.setattr(causal_conv, "COLUMN_VALUES", 1)
-    monkeypatch.setattr(resample, "LARGE", 0)
+    monkeypatch.setattr(cnn, "LARGE", 0)
     build, shape = LAYERS["shortcut"]
     layer, x = build(), torch.randn(shape)
     assert "aten::scatter_" in operators(layer, shape)

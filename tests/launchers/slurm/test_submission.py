@@ -3,6 +3,7 @@
 import os
 import shlex
 import shutil
+import subprocess
 import sys
 from pathlib import Path
 
@@ -168,3 +169,12 @@ def test_a_pending_job_whose_command_has_changed_is_replaced_with_those_after_it
     submit(chain[0], f"{chain[1]} steps=4", *chain[2:])
     assert ids() == [1, 6, 3, 7] and "steps=4" in fake.words(6)
     assert sorted(os.listdir(fake.folder / "queue")) == ["1", "3", "6", "7", "8"]
+
+
+def test_a_guard_that_release_0_6_queued_still_runs(fake, chain):
+    *start, _, path = shlex.split(fake.option(5, "wrap"))
+    fake.end(3, "FAILED", "0:9")
+    (fake.folder / "queue/5").unlink()
+    command = shlex.join([*start, "launchers.machines.submission", path])
+    subprocess.run(["bash", "-c", command], check=True)
+    assert fake.words(6) == fake.words(3)

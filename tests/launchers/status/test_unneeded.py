@@ -11,13 +11,13 @@ import yaml
 from launchers import cli
 from launchers.status import unneeded
 from pvvae.files import write_json, write_text
-from pvvae.run import discarding
+from pvvae.run import optimizer_states
 from pvvae.run.checkpoints import damage
-from pvvae.run.discarding import set_aside
 from pvvae.run.fingerprints import fingerprint
 from pvvae.run.fragments import Fragment, FragmentReader, write_fragments
 from pvvae.run.inputs import keep_inputs
 from pvvae.run.processes import lock_folder
+from pvvae.run.replaced import set_aside
 from tests.saved import save_checkpoint
 
 RUN = Path("runs/a/vae")
@@ -145,5 +145,5 @@ def test_a_checkpoint_is_whole_at_every_moment_of_its_rewriting(free, monkeypatc
         write_json(path, data)
         seen.add((damage(LAST), fingerprint(str(RUN))))
 
-    monkeypatch.setattr(discarding, "write_json", checked)
+    monkeypatch.setattr(optimizer_states, "write_json", checked)
     assert "Freed" in free() and seen == {(None, before)}

@@ -9,9 +9,8 @@ from einops import rearrange
 from torch import Tensor, nn
 
 from arch.interface import Denoiser, DenoiserConfig
-from arch.latte_reference import literal_block
 from arch.layers.latte_block import Block
-from arch.peers.latte import DiffusersLatte
+from arch.peers.latte import DiffusersLatte, literal_block
 from arch.registry import lookup
 from pvvae.denoiser.loss import Noised, denoising_loss
 from pvvae.denoiser.rectified_flow import SamplerConfig, sample

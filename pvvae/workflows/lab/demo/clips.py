@@ -5,7 +5,8 @@ from itertools import islice, pairwise
 
 import numpy as np
 
-from pvvae.data.video.crops import Crop, crop_resize, hard_cuts, write_between
+from pvvae.data.video.crops import Crop, crop_resize, write_between
+from pvvae.data.video.scene_cuts import hard_cuts
 from pvvae.data.video.video import Frames, iterate_video
 from pvvae.workflows.lab.scenes import SceneSettings, packaged_pictures
 from pvvae.workflows.lab.scenes.held_out import Clip, scene_clip

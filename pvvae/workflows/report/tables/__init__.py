@@ -6,6 +6,6 @@ scores that a comparison shows. ``grid.py`` lays a ``Table`` out as a ``Grid``, 
 ``GridCell`` for each column, and ``formats.py`` renders any grid, including those of studies.
 
 ``paper.py`` has the columns and the published numbers of the paper's Tables 1 and 2, and
-``paper_rows.py`` puts them beside ours. ``comparison_figure.py`` draws the paper's Figure 3. The
-label, unit and direction of each metric are in ``pvvae/metrics/score_catalog.py``.
+``paper_rows.py`` puts them beside ours. The label, unit and direction of each metric are in
+``pvvae/metrics/score_catalog.py``.
 """

@@ -22,7 +22,8 @@ from pvvae.workflows.study.outcomes import (
     read_outcome,
     write_outcome,
 )
-from pvvae.workflows.study.runs.journal import DIVERGED, Journal, stored_choice
+from pvvae.workflows.study.runs.journal import Journal
+from pvvae.workflows.study.runs.rate_choice import DIVERGED, stored_choice
 from pvvae.workflows.study.runs.staleness import why_another, why_stale
 from pvvae.workflows.study.spec.entries import (
     UNTRAINED,

@@ -14,7 +14,7 @@ from pvvae.run.inputs import CAPTIONS, in_words
 from pvvae.run.outdated import changes_under
 from pvvae.run.resume import MIGRATED, bound, migrate
 from pvvae.workflows.study.outcomes import Outcome
-from pvvae.workflows.study.runs.journal import stored_choice
+from pvvae.workflows.study.runs.rate_choice import stored_choice
 from pvvae.workflows.study.spec.entries import REFERENCE, referred
 from pvvae.workflows.study.spec.expansion import DIGITS, RUNS, Task, Trial
 from pvvae.workflows.study.spec.study import Study

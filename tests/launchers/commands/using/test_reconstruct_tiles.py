@@ -10,7 +10,7 @@ from pathlib import Path
 import numpy as np
 import pytest
 
-from launchers import cli, tile_options
+from launchers import cli, memory_budget
 from pvvae.autoencoder import long_video
 from pvvae.data.video.video import iterate_video, read_video, write_video
 from pvvae.workflows.plan import reconstruction
@@ -79,7 +79,7 @@ def only_tensors(monkeypatch):
     """Let a budget count little besides tensors, so that small videos can exceed one."""
     monkeypatch.setattr(reconstruction, "BASE", 0)
     monkeypatch.setattr(reconstruction.tile_pasts, "IN_MEMORY", 0)
-    monkeypatch.setattr(tile_options, "held", lambda peak=False: 0)
+    monkeypatch.setattr(memory_budget, "held", lambda peak=False: 0)
 
 
 def test_a_budget_is_met_with_options_that_repeat_the_result(only_tensors, give, tmp_path):
@@ -137,13 +137,13 @@ def test_running_out_of_memory_starts_again_in_smaller_pieces(
     [("4GiB", 4 << 30), ("4g", 4 << 30), ("4", 4 << 30), ("1.5 GB", 15e8), ("500M", 500 * MIB)],
 )
 def test_sizes_are_read_as_people_write_them(word, size):
-    assert tile_options.memory_size(word) == size
+    assert memory_budget.memory_size(word) == size
 
 
 @pytest.mark.parametrize("word", ["", "0", "-1G", "much", "4Gx", "nan", "4294967296"])
 def test_other_sizes_are_refused(word):
     with pytest.raises(argparse.ArgumentTypeError, match="such as 4GiB"):
-        tile_options.memory_size(word)
+        memory_budget.memory_size(word)
 
 
 @pytest.mark.parametrize("kind", ["ltx2", "mochi", "cogvideox", "kl"])

@@ -3,7 +3,7 @@
 import numpy as np
 import pytest
 
-from pvvae.data.video.crops import hard_cuts
+from pvvae.data.video.scene_cuts import hard_cuts
 
 
 def shot(seed, frames=10):

@@ -6,7 +6,7 @@ import pytest
 from launchers import cli
 from pvvae.data.held_out import held_out_clips
 from pvvae.data.video.video import write_video
-from pvvae.workflows.evaluate.stage import PannedCrops
+from pvvae.workflows.evaluate.moving_camera import PannedCrops
 
 
 @pytest.fixture(scope="module")

@@ -14,9 +14,10 @@ from PIL import Image
 
 from pvvae.data.shards.index import ShardIndex, read_clip
 from pvvae.data.video import seeking, video
-from pvvae.data.video.crops import hard_cuts, resize_short_side
+from pvvae.data.video.crops import resize_short_side
 from pvvae.data.video.decoding import decoded
 from pvvae.data.video.images import read_image
+from pvvae.data.video.scene_cuts import hard_cuts
 from pvvae.data.video.video import read_video, write_video
 from pvvae.errors import ConfigError
 from pvvae.workflows.prepare import folder as folder_module

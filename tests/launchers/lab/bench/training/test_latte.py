@@ -4,7 +4,7 @@ import itertools
 import pytest
 import torch
 
-from arch.latte_reference import literal_block
+from arch.peers.latte import literal_block
 from launchers.lab.bench.training import denoiser_steps, latte
 from launchers.lab.bench.training import denoiser_steps as denoiser_steps_module
 from launchers.lab.bench.training.denoiser_steps import as_published, denoisings, sampling_seconds

@@ -1,6 +1,6 @@
 import numpy as np
 
-from pvvae.data.video.moments import evenly, uneven_times
+from pvvae.data.video.seeking import evenly, uneven_times
 
 
 def test_frames_nearest_to_even_moments_show_a_video_at_its_own_speed():

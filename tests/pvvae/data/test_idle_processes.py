@@ -3,8 +3,8 @@
 import pytest
 
 from pvvae import distributed
+from pvvae.data.idle_processes import enough_sp_groups, say_idle
 from pvvae.data.schedule import Bucket, Schedule
-from pvvae.data.usage import enough_sp_groups, say_idle
 
 SMALL, LARGE = (
     Bucket(frames=17, height=side, width=side, batch=batch) for side, batch in ((32, 4), (64, 1))

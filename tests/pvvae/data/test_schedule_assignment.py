@@ -15,9 +15,7 @@ BOTH = (LARGE, SMALL) * 8
 def costs(micro_batches: tuple[MicroBatchSize, ...], sp_groups: int) -> list[int]:
     """What each sequence-parallel group has to do."""
     batches = assign_batches(micro_batches, sp_groups=sp_groups, mixed=True)
-    return [
-        sum(batch.cost for batch in batches[sp_size::sp_groups]) for sp_size in range(sp_groups)
-    ]
+    return [sum(batch.cost for batch in batches[first::sp_groups]) for first in range(sp_groups)]
 
 
 def sizes(batches: tuple[GroupBatch, ...]) -> list[tuple[int, int]]:

@@ -2,7 +2,7 @@
 
 import numpy as np
 
-from pvvae.workflows.report.tables.comparison_figure import GAP, LINE, SIDE, Band, draw_figure
+from pvvae.workflows.report.comparison_figure import GAP, LINE, SIDE, Band, draw_figure
 
 
 def noise(seed: int, size: int = 64) -> np.ndarray:

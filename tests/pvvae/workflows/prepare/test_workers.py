@@ -4,7 +4,7 @@ import signal
 import pytest
 
 from pvvae.errors import ConfigError
-from pvvae.run.workers import work_off
+from pvvae.workflows.prepare.workers import work_off
 
 
 @pytest.mark.parametrize("processes", [0, 1, 3])
