@@ -8,6 +8,8 @@ Begin with ``model.py``, which is the idea of the paper. The networks are in the
 - Data: ``data`` loads clips and stored latents, and ``toy`` draws synthetic videos.
 - Using a model: ``pretrained`` finds and loads it, ``autoencoder`` and ``diffusers`` run it, and
   ``latents.py`` reads its stored latents.
+- Single modules serve all of them, such as ``errors.py``, ``seeding.py``, ``files.py`` (atomic
+  writes), ``formats.py`` (version stamps), ``addresses.py`` (URLs) and ``accelerator.py`` (CUDA).
 
 Those are the core. ``workflows`` prepares data, plans, evaluates, compares and reports, and
 ``runs.py`` reads runs as data frames. The core imports neither.

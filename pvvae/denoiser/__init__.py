@@ -1,6 +1,6 @@
 """Training and sampling a denoiser on a VAE's latents. The networks, such as Latte, are in arch.
 
-Begin with ``rectified_flow.py``, which has the flow's path, timesteps, solvers and guidance.
+Begin with ``rectified_flow.py``, which has the flow's path, training times, solvers and guidance.
 
 - ``trainer.py`` has the training step, ``config.py`` its config, ``loss.py`` its loss, and
   ``validation.py`` the FVD during training. ``plugins`` takes new loss terms and solvers.

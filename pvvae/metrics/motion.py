@@ -93,8 +93,8 @@ FLOW_START, FLOW_END = 1, 6
 MOVING = 1.0
 """Length, in pixels of the resized frames, above which the true flow counts as motion."""
 EXPLAINED_PROTOCOL = (
-    f"DIS flow (fast preset) at {SIDE}x{SIDE}, from generated frame {FLOW_START} to {FLOW_END}, where the "
-    f"true flow exceeds {MOVING:g} pixel"
+    f"DIS flow (fast preset) at {SIDE}x{SIDE}, from generated frame {FLOW_START} to {FLOW_END}, "
+    f"where the true flow exceeds {MOVING:g} pixel"
 )
 
 

@@ -3,7 +3,8 @@
 Begin with ``resolve_vae`` in ``box.py``, which says what a name means: a run, a pipeline's folder
 (see ``scored_runs.py``), an export, ``hub:OWNER/NAME``, or ``box:NAME`` for a bundled model.
 ``load_vae`` in ``runs.py`` loads the result. ``open_vae`` in ``vae_source.py`` also takes peers
-(third-party VAEs), and ``load_denoiser`` is in ``denoisers.py``.
+(third-party VAEs), and ``load_denoiser`` is in ``denoisers.py``. Both kinds of model resolve
+prefixes with ``located``.
 
 - The formats are in ``vae_folder.py`` (an exported VAE), ``generator_files.py`` (an exported
   generator), ``checkpoint_weights.py``, ``weight_files.py`` and ``box_writing.py``.

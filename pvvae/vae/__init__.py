@@ -1,7 +1,8 @@
 """Training the VAE of ``pvvae.model``: its objective, training step and validation.
 
-Begin with ``Objective`` in ``objective.py``, the paper's Eq. 1, whose terms are in ``losses.py``.
+Begin with ``Objective`` in ``objective.py``, the paper's Eq. 1.
 
+- ``losses.py`` has the formula of each term, and the adaptive weight of the GAN's.
 - ``trainer.py`` has the step of the VAE and its discriminator, which ``pvvae.training`` repeats.
 - ``config.py`` has ``VAETrainingConfig``, and ``step_zero.py`` fits the initial weights.
 - ``plugins`` has masks, further pixel losses, and regularizers, which ``regularized.py`` runs.

@@ -11,6 +11,8 @@ training config (``training_configs.py``), into the ``Plan`` that ``table.py`` p
 - ``trials`` runs real steps instead, and ``measured.py`` keeps their times for later plans.
 - ``encoding_and_sampling.py`` plans latent extraction and generation, ``reconstruction.py`` chooses
   tiles and chunks that fit in memory, and ``network_flops.py`` splits FLOPs by resolution.
+
+The speed and memory of each known GPU are in ``pvvae/training/monitoring/throughput.py``.
 """
 
 ENCODING = "encoding"
