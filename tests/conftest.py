@@ -2,7 +2,6 @@
 
 import gc
 import os
-import re
 import threading
 from collections import Counter
 from collections.abc import Iterator
@@ -15,12 +14,11 @@ import torch
 from pvvae import addresses
 from pvvae.run.processes import follow_lifeline
 from tests.processes import ROOT, forget_power_loss
+from tests.tiers import Durations, unit_of
 from tests.toy_clips import pack_toy_clips
 from tests.web_server import Server
 
-LONGEST = ("stages", "launchers", "arch")
-"""Folders whose tests run whole programs or compile networks."""
-SLOW = {ROOT / line for line in (ROOT / "tests/slow.txt").read_text().splitlines()[1:]}
+DURATIONS = Durations()
 
 follow_lifeline()  # `pvvae doctor` runs some of these tests, and they end when it is killed
 forget_power_loss()
@@ -55,7 +53,13 @@ def group() -> None:
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
-    parser.addoption("--tier", choices=("quick", "slow"), help="by tests/slow.txt; default: both")
+    parser.addoption("--tier", choices=("quick", "slow"), help="see tests/tiers.py; default: both")
+    parser.addoption("--store-durations", action="store_true", help="update tests/durations.json")
+
+
+def pytest_configure(config: pytest.Config) -> None:
+    if config.getoption("store_durations") and not hasattr(config, "workerinput"):
+        config.pluginmanager.register(DURATIONS)
 
 
 def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool | None:
@@ -63,45 +67,39 @@ def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool 
     tier = config.getoption("tier")
     if tier is None or not collection_path.match("test_*.py"):
         return None
-    return (collection_path in SLOW) != (tier == "slow") or None
+    return DURATIONS.tier(str(collection_path.relative_to(ROOT))) != tier or None
 
 
 @pytest.hookimpl(trylast=True)
 def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
-    """Long files first, by the time that they are allowed, by place, then by number of tests.
+    """Run long files first, or one worker would compute while the others have nothing left.
 
-    What begins last must be short, or one worker computes while the others have nothing left.
+    The tests of ``make matrix`` have no stored durations, so their time limits order them.
     """
-    files = Counter(item.path for item in items)
-    allowed: dict[Path, float] = {}
+    allowed: Counter[Path] = Counter()
     for item in items:
-        mark = item.get_closest_marker("timeout")
-        allowed[item.path] = max(allowed.get(item.path, 0.0), mark.args[0] if mark else 0.0)
+        if item.get_closest_marker("matrix") and (limit := item.get_closest_marker("timeout")):
+            allowed[item.path] = max(allowed[item.path], limit.args[0])
 
-    def order(item: pytest.Item) -> tuple[float, int, int, str]:
-        folder = item.path.relative_to(ROOT / "tests").parts[0]
-        place = LONGEST.index(folder) if folder in LONGEST else len(LONGEST)
-        return -allowed[item.path], place, -files[item.path], str(item.path)
+    def order(item: pytest.Item) -> tuple[float, float, str]:
+        file = item.nodeid.partition("::")[0]
+        return -allowed[item.path], -DURATIONS.seconds(file), file
 
     items.sort(key=order)
 
 
 @pytest.hookimpl(optionalhook=True)
 def pytest_xdist_make_scheduler(config: pytest.Config, log: Any) -> Any:
-    """Under --dist loadfile, all files that ask for ``whole`` are one: it is made once."""
+    """Under --dist loadfile, one worker takes all files that share a trained pipeline."""
     if config.getvalue("dist") != "loadfile":
         return None
     from xdist.scheduler import LoadFileScheduling
 
     config.option.loadscopereorder = False  # our order stays
-    asking = re.compile(r"def \w+\([^)]*\bwhole\b")
-    stages = sorted((ROOT / "tests/stages").glob("test_*.py"))
-    whole = {f"tests/stages/{p.name}" for p in stages if asking.search(p.read_text())}
 
     class Together(LoadFileScheduling):  # type: ignore[misc]
         def _split_scope(self, nodeid: str) -> str:
-            file = str(super()._split_scope(nodeid))
-            return "whole" if file in whole else file
+            return unit_of(super()._split_scope(nodeid))
 
     return Together(config, log)
 

@@ -37,11 +37,6 @@ def test_train_runs_the_overfitting_test_unless_it_is_given_a_size(tmp_path, mon
     assert words == [*start, "size=small", f"videos={folder}", "--with-parent"]
 
 
-def test_every_file_of_the_slow_tier_exists():
-    names = (ROOT / "tests/slow.txt").read_text().splitlines()[1:]
-    assert names and [name for name in names if not (ROOT / name).is_file()] == []
-
-
 def test_without_videos_the_bundled_ones_are_used(tmp_path):
     assert quickstart(tmp_path)[1:] == [
         "configs/lapped/quickstart/pipeline.yaml",

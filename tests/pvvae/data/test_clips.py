@@ -211,7 +211,7 @@ def test_what_takes_a_clip_s_place_is_the_same_for_all_workers_processes_and_cut
     workers, processes, start, tmp_path
 ):
     bad = {3: b"nothing", 5: b"", 6: b"?"}
-    data = replace(foreign(tmp_path / "data", bad=bad), micro_batches=4)
+    data = replace(foreign(tmp_path / "data", bad=bad), slots=4)
     whole = list(TrainingClips(data, steps=3, seed=0).iterate(0, range(4)))
     assert {"a3", "a5", "a6"}.isdisjoint(key for step in whole for b in step for key in b.keys)
     for rank in range(processes):

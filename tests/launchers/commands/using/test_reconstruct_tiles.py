@@ -78,7 +78,7 @@ def test_a_prediction_has_those_tiles_too(wide, give):
 def only_tensors(monkeypatch):
     """Let a budget count little besides tensors, so that small videos can exceed one."""
     monkeypatch.setattr(reconstruction, "BASE", 0)
-    monkeypatch.setattr(reconstruction.tile_pasts, "IN_MEMORY", 0)
+    monkeypatch.setattr(reconstruction.long_video, "MAX_PAST_BYTES", 0)
     monkeypatch.setattr(memory_budget, "held", lambda peak=False: 0)
 
 

@@ -22,7 +22,7 @@ def test_what_this_machine_lacks_is_the_last_line_and_no_failure(monkeypatch, ca
         raise NotPossibleError("wants two")
 
     monkeypatch.setattr(results, "measure", measure, raising=False)
-    monkeypatch.setitem(MODULES, "measure", "figure")
+    monkeypatch.setitem(MODULES, "measure", "results")
     assert main("measure") == NOT_POSSIBLE
     assert capsys.readouterr().out == "one: 1\nwants two\n"
 
