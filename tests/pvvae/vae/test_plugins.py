@@ -114,7 +114,7 @@ def test_splitting_a_batch_changes_no_term(name, small_dino):
     whole = setup.objective.terms(setup.micro_batch(setup.x, draws))
     one, two = (
         setup.objective.terms(
-            setup.micro_batch(setup.x[[i]], draws._replace(positions=(i,), micro_batch_position=i))
+            setup.micro_batch(setup.x[[i]], draws._replace(positions=(i,), slot_position=i))
         )
         for i in range(2)
     )
