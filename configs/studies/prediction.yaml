@@ -181,13 +181,18 @@ with_balls:
         history: 0.0
         history_groups: null
         optimizer.schedule: constant   # a cooldown would move every row's best scores to its last steps
-        early: {num: 512, batch: 32, known: null, real: null, vae: $decoder, fvd: false, real_features: null}
+        early: {num: 1024, batch: 32, known: null, real: null, vae: $decoder, fvd: false, real_features: null}
         # A placeholder is filled in only where it is the whole value of a key.
         early.real: "{held_out}"
-  sizes: null
+  sizes:
+    tiny: null
+    mini:                        # docs/results/balls-recipe.md has the runs that chose Latte's recipe and the control
+      latte: {loop.evaluate_every: 250, loop.log_every: 50}
   factors:
     latents:
       Paper's objective: {continued: null}
+      Recoded control:           # at 2.0, Latte draws no ball for so long that the steps cannot be compared
+        latte: {recoding: 0.5}
       Differences only:
         vae: {objective.max_drop_ratio: 0.0}
       Dropped but not predicted:

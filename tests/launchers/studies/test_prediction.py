@@ -121,6 +121,9 @@ def test_on_the_balls_five_rows_differ_only_in_what_their_names_say(size, backbo
     assert len({cell.runs["vae"].address for cell in asked.expansion.cells}) == 4 * 5
     latte = paper["latte"].plain
     assert latte["optimizer"]["schedule"] == "constant" and not latte["early"]["fvd"]
+    assert rows["Recoded control"]["latte"].plain["recoding"] == 0.5
+    assert latte["early"]["num"] == 1024
+    assert size != "mini" or (latte["steps"], latte["loop"]["evaluate_every"]) == (2000, 250)
     assert latte["early"]["real"].endswith("/held_out") and latte["early"]["vae"] == "$decoder"
 
 

@@ -539,7 +539,7 @@ def _merged(data: dict[str, Any], changes: Any) -> dict[str, Any]:
     if not isinstance(changes, Mapping):
         return data
     merged = codec.merge(data, changes)
-    depths = {"stages": 1, "measures": 1, "costs": 1, "slurm": 1, "factors": 3}
+    depths = {"stages": 1, "measures": 1, "costs": 1, "sizes": 1, "slurm": 1, "factors": 3}
     return {key: _without_nulls(value, depths.get(key, 0)) for key, value in merged.items()}
 
 
