@@ -1,5 +1,6 @@
 """Finding a stage by name, and reading its config."""
 
+import functools
 import importlib
 import os
 import pkgutil
@@ -41,6 +42,7 @@ def names() -> tuple[str, ...]:
     return tuple(sorted(_modules()))
 
 
+@functools.cache
 def _modules() -> dict[str, str]:
     """The module of each of the project's stages, which may lie in a subfolder."""
     found = (one.name for one in pkgutil.walk_packages(stages.__path__, "stages.") if not one.ispkg)

@@ -19,6 +19,7 @@ from pvvae.workflows.study.outcomes import read_outcomes
 from tests.launchers.pipelines.pipelines import run_stages_here
 from tests.launchers.recipe.conftest import write_videos
 from tests.launchers.studies.in_process import in_this_process
+from tests.pvvae.metrics.small_i3d import small_i3d
 from tests.releases.record_graphs import GRAPHS, PIPELINE, RECORDED, STUDY
 
 
@@ -34,7 +35,8 @@ def started(request, group, tmp_path, monkeypatch):
         return in_this_process(task, *others, **options)
 
     monkeypatch.setattr(local, "attempt", attempt)
-    return found
+    with small_i3d():
+        yield found
 
 
 def assert_ends_as_recorded(run, name, loss):

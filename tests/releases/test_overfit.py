@@ -13,6 +13,7 @@ from pvvae.workflows.plan.measured import read_measurement
 from pvvae.workflows.prepare.easy_clips import PickedClips
 from pvvae.workflows.report.runs.page import report_page
 from tests.launchers.pipelines.pipelines import run_stages_here
+from tests.pvvae.metrics.small_i3d import small_i3d
 from tests.releases.logs import assert_same_training
 from tests.releases.record_overfit import FOLDER, PIPELINE, RECORDED, RUNS
 
@@ -37,7 +38,8 @@ def test_the_report_says_that_memorising_is_the_aim():
 
 def test_the_pipeline_continues_from_muons_checkpoint_to_a_verdict(group, monkeypatch):
     started = run_stages_here(monkeypatch)
-    cli.main(PIPELINE.split())
+    with small_i3d():
+        cli.main(PIPELINE.split())
     assert started[0] == "latte" and started[-1] == "evaluate_overfit"
     assert_same_training(RUNS / "latte/metrics.jsonl", Path("expected.jsonl"))
     assert (RUNS / "evaluate_overfit/index.html").is_file()
