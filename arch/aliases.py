@@ -51,7 +51,7 @@ def moved_module(name: str) -> str | None:
 
 
 def moved_names(module: str) -> dict[str, tuple[str, str]]:
-    """The current module and name of everything that was renamed, or left ``module`` by itself."""
+    """Map each name that was renamed or moved out of ``module`` to its current module and name."""
     return {
         entry.split("=")[0]: (target, entry.split("=")[-1])
         for listed in (_last_name(module), module)

@@ -83,7 +83,7 @@ def bottleneck_of(network: nn.Module) -> Bottleneck | None:
 @family_in("arch")
 @dataclass(frozen=True, kw_only=True)
 class BottleneckConfig(ABC):
-    """The family of ``backbone.bottleneck``."""
+    """Base class of the configs that ``backbone.bottleneck`` can select."""
 
     name: ClassVar[str]
     manual: ClassVar[str] = "docs/tokenizers.md"
@@ -180,7 +180,7 @@ class WithBottleneck:
     """The kind of latents: gaussian as in the paper, deterministic, fsq, or a plugin's."""
 
     def build_bottleneck(self, channels: int) -> nn.Module:
-        """The layer with which the encoder must end."""
+        """Build the bottleneck, which must be the encoder's last layer."""
         chosen: object = self.bottleneck
         if not isinstance(chosen, BottleneckConfig):  # a subclass's own key of the same name
             return nn.Identity()

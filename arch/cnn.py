@@ -45,7 +45,7 @@ from arch.registry import register
 Factor = tuple[int, int, int]
 """Resampling along (time, height, width)."""
 LARGE = 2**18
-"""Values from which a CPU averages by a matrix product. Ours: below it, either takes a few ms."""
+"""Input elements from which a CPU averages by matmul. Ours: below it, both ways take a few ms."""
 
 
 class Downsample(Stream, nn.Module):
@@ -82,7 +82,7 @@ class Downsample(Stream, nn.Module):
         return rearrange(mean, "b t h w c -> b c t h w")
 
     def _average_by_product(self, x: Tensor) -> Tensor:
-        """The same, for inference on large inputs: a CPU is slow at interleaving channels."""
+        """Average by a matrix product, for large inputs at inference: CPUs interleave slowly."""
         r, p, q = self.factor
         tokens = rearrange(x, "b c (t r) (h p) (w q) -> b t h w (r p q c)", r=r, p=p, q=q)
         merged = tokens.shape[-1]
@@ -103,7 +103,7 @@ class Upsample(Stream, nn.Module):
         self.conv = CausalUpsampleConv3d(coarse, fine, time=factor[0] == 2)
 
     def forward(self, x: Tensor) -> Tensor:
-        """Where time doubles, the first frame is dropped again: 1 + n frames become 1 + 2n."""
+        """Upsample a clip. If time doubles, the first frame is dropped: 1 + n become 1 + 2n."""
         out: Tensor = self.conv(x) + without_first(self._duplicate(x), self.factor[0] - 1)
         return out
 
@@ -113,7 +113,7 @@ class Upsample(Stream, nn.Module):
         return out + self._duplicate(x)[:, :, dropped:], kept
 
     def _duplicate(self, x: Tensor) -> Tensor:
-        """Copy channels up to the fine width's cells, then spread them over the cells."""
+        """The upsampling shortcut: repeat the channels, then move them into space and time."""
         r, p, q = self.factor
         cells = repeat(x, "b c t h w -> b t h w (c n)", n=self.copies)
         fine = rearrange(cells, f"b t h w (c {self.order}) -> b (t r) (h p) (w q) c", r=r, p=p, q=q)
@@ -144,7 +144,7 @@ VAEs put time first, which preserves the two halves in time; images have no such
 @register(BackboneConfig, "cnn")
 @dataclass(frozen=True, kw_only=True)
 class CNNConfig(WithBottleneck, BackboneConfig):
-    """Stages that halve space and time, then stages that halve only space (section 3.1)."""
+    """The paper's CNN: stages that halve space and time, then only space (section 3.1)."""
 
     encoder_channels: tuple[Channels, ...]
     """Feature width of the encoder at each resolution, finest first."""
@@ -212,13 +212,13 @@ class CNNConfig(WithBottleneck, BackboneConfig):
 
     @property
     def transitions(self) -> tuple[Factor, ...]:
-        """From each resolution to the next coarser one. Time is halved first (section 3.1)."""
+        """The downsampling factors between resolutions. Time is halved first (section 3.1)."""
         time, space = (int(math.log2(one)) for one in self.stride)
         return ((2, 2, 2),) * time + ((1, 2, 2),) * (space - time)
 
     @classmethod
     def keys_for_latent(cls, latent: LatentFacts, plain: Mapping[str, Any]) -> dict[str, Any]:
-        """The finer resolutions stay as they are, and the coarsest is dropped or repeated.
+        """Config keys for another latent shape, which drop or repeat the coarsest resolution.
 
         Heads and shortcuts become the widest that divide the new coarsest widths.
         """

@@ -35,7 +35,7 @@ GROUP_CHANNELS = 16
 @register(DiscriminatorConfig, "patchgan3d")
 @dataclass(frozen=True, kw_only=True)
 class PatchGAN3DConfig(DiscriminatorConfig):
-    """Judges patches that reach over several frames, so that it sees motion."""
+    """A 3D PatchGAN discriminator, whose patches span several frames so that it sees motion."""
 
     channels: Channels
     """Width of the first layer; each further one doubles it, up to eightfold."""
@@ -51,7 +51,7 @@ class PatchGAN3DConfig(DiscriminatorConfig):
 @register(DiscriminatorConfig, "patchgan2d")
 @dataclass(frozen=True, kw_only=True)
 class PatchGAN2DConfig(DiscriminatorConfig):
-    """Judges patches of each frame alone."""
+    """A 2D PatchGAN discriminator, which scores the patches of each frame separately."""
 
     channels: Channels
     """Width of the first layer; each further one doubles it, up to eightfold."""
@@ -70,7 +70,7 @@ class PatchGAN(Discriminator):
     """How often the size of a frame is halved."""
 
     def check_size(self, height: int, width: int) -> None:
-        """Refuse frames that shrink to nothing.
+        """Check that frames are large enough to give at least one logit.
 
         Raises:
             ValueError: naming the smallest size.
@@ -84,7 +84,7 @@ class PatchGAN(Discriminator):
 
 
 class PatchGAN3D(PatchGAN):
-    """Kernels of 3 frames and 4 x 4 pixels; the clip's ends are repeated in time.
+    """A PatchGAN with 3 x 4 x 4 kernels, which pads time by repeating the first and last frames.
 
     With zeros in time, the outer taps would learn nothing from images, and a clip's ends would
     be told apart by their padding.
@@ -114,7 +114,7 @@ class PatchGAN3D(PatchGAN):
 
 
 class PatchGAN2D(PatchGAN):
-    """The image discriminator on every frame; statistics are those of the frame."""
+    """A PatchGAN that scores and normalises each frame separately."""
 
     def __init__(self, config: PatchGAN2DConfig) -> None:
         super().__init__()

@@ -126,7 +126,7 @@ class Shareable(Network):
     """A network that may support sequence parallelism: several processes compute one clip."""
 
     def check_sharing(self, processes: int) -> None:
-        """Check that ``processes`` can share a clip.
+        """Check that the network supports sequence parallelism over this many processes.
 
         Raises:
             ValueError: by default, for more than one process.
@@ -246,7 +246,7 @@ class Backbone(Shareable, ABC):
     """Whether encoding a prefix of a clip gives exactly the prefix of its latents."""
     encoder: nn.Module
     decoder: nn.Module
-    """Every parameter of the backbone is in one of the two."""
+    """Every parameter of the backbone belongs to either ``encoder`` or ``decoder``."""
     head: nn.Module
     """The decoder's last layer. It must be linear in its parameters, and in training mode its
     output must *be* the reconstruction: the adaptive GAN weight differentiates only this layer."""
@@ -302,7 +302,7 @@ class Backbone(Shareable, ABC):
         return self.causal and has_streams and not self.overridden_coding()
 
     def overridden_coding(self) -> list[str]:
-        """The methods of encoding and decoding that this class changes in its parent network."""
+        """The names of the parent network's encode and decode methods that are overridden."""
         own = [vars(base) for base in type(self).__mro__ if base is not Backbone]
         names = ("encode", "decode", "decode_padded")
         # Every network defines encode, so the first that does so is the parent.
@@ -439,7 +439,7 @@ class Text(NamedTuple):
     tokens: Tensor
     """(B, L, channels). Positions beyond a caption's length are padding."""
     lengths: Tensor
-    """(B,) tokens of each caption."""
+    """The number of tokens in each caption, (B,)."""
 
 
 Decode = Callable[[Tensor], Tensor]
@@ -517,7 +517,7 @@ class Discriminator(Network, ABC):
 
 
 def find_vae(source: str) -> tuple["Source", dict[str, Any]]:
-    """Where a VAE of diffusers is, and its config. Training our own networks never needs this."""
+    """Locate a diffusers VAE and read its config. Training our own networks never needs this."""
     from arch.interop import diffusers_source
 
     return diffusers_source.find_vae(source)

@@ -23,7 +23,7 @@ def is_offline() -> bool:
 
 @contextmanager
 def hub_follows_offline(*, always: bool = False) -> Iterator[None]:
-    """Keep the Hugging Face hub's client offline within this context, if we are or ``always``.
+    """Keep the Hugging Face client offline in this context, in offline mode or if ``always``.
 
     ``local_files_only`` is not enough: the client still sends requests of its own.
     """

@@ -44,7 +44,7 @@ class PairedConfig(BackboneConfig):
 
 
 class Paired(Backbone):
-    """Two backbones, each without the half that is not used."""
+    """A VAE that combines the encoder of one backbone with the decoder of another."""
 
     def __init__(self, config: PairedConfig) -> None:
         super().__init__()
@@ -86,7 +86,7 @@ class Paired(Backbone):
 
     @property
     def segments(self) -> tuple[nn.Module, ...]:
-        """Those of the two halves."""
+        """The checkpointing and compilation units of the encoder and the decoder."""
         return self._segments
 
     def hidden_taps(self) -> tuple[Tap, ...]:

@@ -125,6 +125,6 @@ class Projector(nn.Module):
 
 @functools.lru_cache(maxsize=2)
 def _frozen(model: str, revision: str | None, device: torch.device) -> FrozenFeatures:
-    """One copy for all VAEs of a process. ``device`` keeps the one without weights apart."""
+    """Load the frozen encoder once per process. ``device`` caches meta-device copies separately."""
     with torch.random.fork_rng(devices=[]):  # or the VAE's weights would depend on the cache
         return FrozenFeatures(model, video=True, revision=revision)

@@ -14,7 +14,7 @@ from collections.abc import Iterator, Mapping
 from typing import Annotated, Any, Union, get_args, get_origin, get_type_hints
 
 BILLION = 10**9
-"""Above every count that has a meaning here. Ours: the largest video data sets have 10^8 clips."""
+"""The upper bound for counts. Ours: the largest video data sets have 10^8 clips."""
 
 FAR = 1_000.0
 """If the upper bound is at least this, a message names only the bound that was violated."""
@@ -56,19 +56,19 @@ Steps = Annotated[int, Range(1, 99_999_999)]
 Step = Annotated[int, Range(0, 99_999_999)]
 """A step of a run."""
 Length = Annotated[int, Range(1, 1_000_000)]
-"""Frames of a clip; ours: nine hours of video."""
+"""A clip's number of frames. Our upper bound is nine hours of video."""
 Pixels = Annotated[int, Range(1, 65_536)]
-"""Rows or columns of a picture; ours: the side of a picture of 4 gigapixels."""
+"""A height or width in pixels. Our upper bound is the side of a 4-gigapixel picture."""
 Channels = Annotated[int, Range(1, 65_536)]
-"""Features of a layer; ours: four times the widest published Transformers."""
+"""A layer's number of channels. Our upper bound is four times the widest published Transformer."""
 Cells = Annotated[int, Range(1, 1_024)]
-"""Pixels or frames that one latent stands for along an axis; ours."""
+"""A stride: the number of pixels or frames per latent along one axis. The bound is our choice."""
 Depth = Annotated[int, Range(1, 1_000)]
-"""Layers, blocks or heads in a row; ours."""
+"""A positive number of layers, blocks or heads. The upper bound is our choice."""
 Workers = Annotated[int, Range(0, 1_024)]
-"""Processes that decode ahead; ours: more than machines have cores."""
+"""A number of data loader workers. Our upper bound exceeds the core count of a machine."""
 Extra = Annotated[int, Range(0, 1_000)]
-"""Layers or blocks that a network may lack; ours."""
+"""A number of optional layers or blocks, which may be zero. The upper bound is our choice."""
 Share = Annotated[float, Range(0.0, 1.0)]
 """A probability, or a part of a whole."""
 Decay = Annotated[float, Range(0.0, 1.0, below=True)]
@@ -120,5 +120,5 @@ def declared(hint: Any) -> Range:
 
 @functools.cache
 def hints_of(target: Any) -> dict[str, Any]:
-    """A class's types, ranges included; finding them takes most of the time of a check."""
+    """A class's type hints with their ranges. Cached, since this is the slowest part of a check."""
     return get_type_hints(target, include_extras=True)

@@ -18,7 +18,7 @@ from typing import Any, TypeVar
 ConfigClassT = TypeVar("ConfigClassT", bound=type[Any])
 
 SHIPPED = ("arch.", "pvvae.")
-"""How the names of the project's own modules begin."""
+"""The name prefixes of the project's own modules."""
 
 _packages: dict[type[Any], str] = {}
 _shipped: dict[type[Any], dict[str, type[Any]]] = {}
@@ -81,7 +81,7 @@ def lookup(family: type[Any], name: str) -> type[Any]:
 
 
 def default_name(family: type[Any]) -> str | None:
-    """The name that a config may leave out: the family's own, if it is one of its members."""
+    """The default ``name`` in a config: that of the family's base class, if it is registered."""
     return next((name for name, one in _registered(family).items() if one is family), None)
 
 

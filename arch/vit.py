@@ -40,7 +40,7 @@ costs less than dropping the coefficients that do not fit into the latent (35 dB
 @register(BackboneConfig, "vit")
 @dataclass(frozen=True, kw_only=True)
 class ViTConfig(WithBottleneck, BackboneConfig, TrunkConfig):
-    """Patch embedding, pre-norm blocks, a linear map to the latent, and the same way back."""
+    """The Transformer VAE: patch embedding, pre-norm blocks, a linear map, and the reverse."""
 
     patch: tuple[Cells, Cells, Cells]
     """Patch size as [frames, height, width], which is also the compression factor; height and width
@@ -87,7 +87,7 @@ class ViTConfig(WithBottleneck, BackboneConfig, TrunkConfig):
 
 
 class ViT(Backbone):
-    """Each token covers a group of frames; the first frame is repeated to fill its own group.
+    """A Transformer VAE whose tokens each cover one spatial patch of a group of frames.
 
     Source: section 5. The first frame is repeated on input and its group is averaged on output, so
     it shares the patch embedding and the head with all other frames. An image is then a static
@@ -97,7 +97,7 @@ class ViT(Backbone):
     attends_globally = True
 
     def __init__(self, config: ViTConfig, *, encoder: Any = None) -> None:
-        """``encoder`` replaces the paper's, and has a ``trunk`` like it."""
+        """Build the VAE. A custom ``encoder`` replaces the paper's, and must have a ``trunk``."""
         super().__init__()
         self.stride = Stride(time=config.patch[0], space=config.patch[1])
         self.latent_channels = config.latent_channels
@@ -204,7 +204,7 @@ class Encoder(Stream, nn.Module):
     def packed(
         self, clips: Sequence[Tensor], observed: Sequence[Tensor] | None = None
     ) -> list[Tensor]:
-        """Moments of each of several batches of clips, each batch of its own size."""
+        """Encode batches of clips of different sizes to posterior moments, in one pass."""
         tokens = self.trunk.packed([self._embed(x, first=True) for x in clips], observed)
         return [self._moments(part) for part in tokens]
 
@@ -244,7 +244,7 @@ class Decoder(Stream, nn.Module):
         return out
 
     def packed(self, latents: Sequence[Tensor]) -> list[Tensor]:
-        """Pixels of each of several batches of latents, each batch of its own size."""
+        """Decode batches of latents of different sizes to pixels, in one pass."""
         tokens = self.trunk.packed([self._embed(z) for z in latents])
         return [self.head(part) for part in tokens]
 
@@ -280,7 +280,7 @@ class PixelShuffle(nn.Module):
             _pass_on(self.linear, has_constant=False)
 
     def forward(self, tokens: Tensor, *, first: bool = True) -> Tensor:
-        """``first``: whether the clip begins here."""
+        """Map tokens to pixels. ``first`` says whether this chunk is the start of the clip."""
         r, p, q = self.patch
         patches = self.linear(tokens)
         patches = patches if self.cosines is None else self.cosines.inverse(patches)

@@ -38,7 +38,7 @@ Cache = defaultdict[int, Tensor | None]
 @register(BackboneConfig, "wan")
 @dataclass(frozen=True, kw_only=True)
 class WanConfig(BackboneConfig):
-    """Sizes in our words; Wan2.2's and Wan2.1's are in configs/finetune."""
+    """The dimensions of a Wan VAE. Those of Wan2.1 and Wan2.2 are in configs/finetune."""
 
     encoder_width: Channels
     """Feature width of the encoder at the finest level (``base_dim``)."""
@@ -65,7 +65,7 @@ class WanConfig(BackboneConfig):
     """Edge of the square of pixels that is folded into channels first: 2 in 2.2, 1 in 2.1."""
 
     def __post_init__(self) -> None:
-        """Refuse levels that do not fit each other.
+        """Check the value ranges, and that ``time`` has one entry per downsampling step.
 
         Raises:
             ValueError: naming the key.
@@ -79,7 +79,7 @@ class WanConfig(BackboneConfig):
 
     @property
     def stride(self) -> Stride:
-        """Stride of the levels and the patch together."""
+        """The total compression in time and space, from downsampling and patching."""
         levels = len(self.multipliers) - 1
         return Stride(time=2 ** sum(self.time), space=self.patch * 2**levels)
 
@@ -87,7 +87,7 @@ class WanConfig(BackboneConfig):
         return Wan(self)
 
     def check_pretrained(self, folder: Path) -> None:
-        """Refuse a folder of another size.
+        """Check that the VAE in a diffusers folder has the dimensions of this config.
 
         Raises:
             ValueError: naming the first that differs, or what is wrong with its config.
@@ -111,14 +111,14 @@ class WanConfig(BackboneConfig):
         return {_ours(name): value for name, value in weights.items()}
 
     def export(self, folder: Path, weights: Mapping[str, Tensor]) -> None:
-        """A folder of diffusers; its latents are not normalised (mean 0, deviation 1)."""
+        """Write a diffusers model folder, with no latent normalisation (mean 0, deviation 1)."""
         self._check_plain()
         names = {_ours(name): name for name in self._on_meta().state_dict()}
         theirs = {names[name]: value for name, value in weights.items()}
         write_folder(folder, class_of_diffusers(CLASS), self.arguments(), theirs)
 
     def _check_plain(self) -> None:
-        """Refuse to write a plugin's weights for Wan's own code, which lacks its methods."""
+        """Refuse to export a plugin that overrides encoding or decoding, which Wan's code lacks."""
         with torch.device("meta"):
             own = self.build().overridden_coding()
         if own:
@@ -208,7 +208,7 @@ class Wan(Backbone):
         return tuple(module for module in self.modules() if isinstance(module, kinds))
 
     def encode(self, x: Tensor, observed: Tensor | None = None) -> Posterior:
-        """Posterior of every group; ``observed`` needs no care, since no group sees a later one."""
+        """Posterior of every group. ``observed`` is ignored, since the encoder is causal."""
         groups = self.latent_frames(x.shape[2])
         self.check_size(*x.shape[3:])
         return Posterior.from_moments(self._run(self.encoder, x, groups, stride=self.stride.time))
@@ -217,7 +217,7 @@ class Wan(Backbone):
         return self._run(self.decoder, z, z.shape[2], stride=1)
 
     def _run(self, coder: nn.Module, x: Tensor, groups: int, *, stride: int) -> Tensor:
-        """The whole clip at once, or group by group if it is long and nothing is trained."""
+        """Run the encoder or decoder on a whole clip, or by group for long clips at inference."""
         recorded = torch.is_grad_enabled() or torch.compiler.is_compiling()
         if recorded or self.training or groups <= WHOLE_GROUPS:
             out: Tensor = coder(x)
@@ -259,7 +259,7 @@ class Decoder(nn.Module):
 
 
 class Head(nn.Module):
-    """The last convolution, and the patches unfolded."""
+    """The decoder's last convolution, followed by a pixel shuffle that undoes the patching."""
 
     def __init__(self, conv: nn.Module, *, patch: int) -> None:
         super().__init__()
@@ -302,7 +302,7 @@ class Resample(nn.Module):
         return x
 
     def _before(self, x: Tensor, cache: Cache | None, position: list[int] | None) -> Tensor | None:
-        """The last two frames before this chunk, None at the start of a clip; keeps the next."""
+        """Return the cached frames before this chunk (None at first), and cache the last two."""
         if cache is None or position is None:
             return None
         before = cache[position[0]]
@@ -337,7 +337,7 @@ class Resample(nn.Module):
         return torch.cat([x[:, :, :1], self.time_conv(x)], dim=2)
 
     def _nothing(self, x: Tensor) -> Tensor:
-        """A zero () that depends on ``time_conv``. ZeRO 3 gathers its weights only in a call."""
+        """A scalar zero computed by calling ``time_conv``, so that ZeRO 3 gathers its weights."""
         taps = x[:, :, :, :1, :1].expand(-1, -1, 3, -1, -1)
         out: Tensor = self.time_conv(taps)
         return 0.0 * out.sum()

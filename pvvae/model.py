@@ -22,7 +22,7 @@ latents hardly reach."""
 
 
 class LatentMask(NamedTuple):
-    """What is withheld from a batch. Its tensors are on the CPU."""
+    """The groups and latent cells to mask in a batch. Its tensors are on the CPU."""
 
     dropped: int | Tensor = 0
     """Trailing groups to withhold: one number, which saves encoding them, or (B,)."""
@@ -90,7 +90,7 @@ class PredictiveVAE(Network):
     """
 
     def __init__(self, backbone: Backbone, *, pad: Pad = "learnable") -> None:
-        """``pad`` selects what replaces the latents of dropped groups.
+        """Wrap a backbone. ``pad`` selects the padding for the latents of dropped groups.
 
         That is one learnable vector, Gaussian noise, or the last observed group plus a learnable
         vector.
@@ -152,7 +152,7 @@ class PredictiveVAE(Network):
     def encode_masked(
         self, x: Tensor, mask: LatentMask, noise: Tensor | None, *, pad_noise: Tensor | None = None
     ) -> tuple[Posterior, Tensor, int | Tensor]:
-        """The first half of :meth:`forward`: posterior, padded latents and observed groups."""
+        """Encode a masked clip; return the posterior, padded latents and observed group count."""
         groups = self.backbone.latent_frames(x.shape[2])
         observed = self._observed(groups, mask.dropped)
         if mask.visible is not None:

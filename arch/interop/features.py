@@ -28,11 +28,14 @@ TESTED = {
 }
 """The default revisions of the models that shipped configs name."""
 FINAL_NORMS = ("layernorm", "encoder.layernorm", "norm", "post_layernorm")
-"""What models of transformers call the norm after their last block."""
+"""The names that ``transformers`` models give to the norm after their last block."""
 
 
 class FrozenFeatures:
-    """Not a module on purpose: its owner's engine must not shard, cast, train or save it."""
+    """A frozen feature extractor.
+
+    It is deliberately not a module: its owner's engine must not shard, cast, train or save it.
+    """
 
     def __init__(self, model: str, *, video: bool = False, revision: str | None = None) -> None:
         """Load a hub name or a folder. On the meta device only the configuration is read.
@@ -57,7 +60,7 @@ class FrozenFeatures:
         self.side: int = pixels.get("side", 224)
         """The side, in pixels, of the frames that the model expects."""
         self.tubelet: int = getattr(self.network.config, "tubelet_size", 0)
-        """Frames of a token; 0 for a model of images."""
+        """The number of frames that one token covers; 0 for an image model."""
         if self.tubelet and not video:
             raise ValueError(
                 f"model {model} takes videos; name one of images, like {DEFAULT_MODEL}"
@@ -144,7 +147,7 @@ class FrozenFeatures:
 
     @contextmanager
     def _positions(self, rows: int, columns: int) -> Iterator[None]:
-        """Give V-JEPA 2 its tokens' true places. It assumes square frames of its training size."""
+        """Correct V-JEPA 2's position ids, which assume square frames of its training size."""
 
         def places(tokens: Tensor, masks: object = None) -> tuple[Tensor, Tensor, Tensor]:
             index = torch.arange(tokens.shape[1], device=tokens.device)
@@ -206,7 +209,7 @@ def revision_of(model: str, revision: str | None = None) -> str:
 
 @functools.cache
 def _digest(files: tuple[tuple[Path, int], ...]) -> str:
-    """The digest of files. Each comes with its time of change, which only the cache looks at."""
+    """Hash the files of (path, modification time) pairs. The times serve only as cache keys."""
     digest = hashlib.sha256()
     for path, _ in files:
         with path.open("rb") as file:

@@ -102,7 +102,7 @@ WAN = "diffusers.models.autoencoders.autoencoder_kl_wan"
 
 
 def class_of_diffusers(name: str) -> Any:
-    """A class of diffusers.
+    """Import the diffusers class with this name.
 
     Raises:
         ValueError: if diffusers cannot be imported, or is too old to have it.

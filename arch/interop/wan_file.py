@@ -47,7 +47,7 @@ _MIDDLE = ("resnets.0", "attentions.0", "resnets.1")
 
 
 def authors_name(name: str, *, blocks: int, nested: bool) -> str:
-    """The authors' name of a parameter of diffusers; levels are ``nested`` in 2.2."""
+    """Translate a diffusers parameter name to Wan's original one; 2.2 has ``nested`` levels."""
     name = ".".join((_IN_BLOCK | _OUTER).get(word, word) for word in name.split("."))
     for index, layer in enumerate(_MIDDLE):
         name = name.replace(f"mid_block.{layer}", f"middle.{index}")
@@ -65,12 +65,12 @@ def authors_name(name: str, *, blocks: int, nested: bool) -> str:
 
 
 def is_layout(tensors: Mapping[str, Any]) -> bool:
-    """Whether these names are the authors'."""
+    """Whether the tensors are named as in Wan's original checkpoint file."""
     return any(name.startswith("decoder.upsamples.") for name in tensors)
 
 
 def sizes_of_file(shapes: Mapping[str, Sequence[int]], *, where: Path) -> dict[str, Any]:
-    """The keys of backbone ``wan`` that the tensors' shapes imply; ValueError if some lack."""
+    """Infer a ``wan`` backbone's config from tensor shapes; ValueError if tensors are missing."""
     layers = {m[0] for n in shapes if (m := re.match(r"encoder(\.downsamples\.\d+)+", n))}
     ordered = sorted(layers, key=lambda name: [int(n) for n in re.findall(r"\d+", name)])
     resamplers = [name for name in ordered if any(k.startswith(f"{name}.resample") for k in shapes)]
@@ -96,7 +96,7 @@ def sizes_of_file(shapes: Mapping[str, Sequence[int]], *, where: Path) -> dict[s
 
 
 def sizes_of_folder(folder: Path) -> dict[str, Any]:
-    """The keys of backbone ``wan`` for a folder of diffusers."""
+    """Read the config of a ``wan`` backbone from a diffusers model folder."""
     found = read_arguments(folder, class_of_diffusers(CLASS))
     return {
         "name": "wan",

@@ -15,13 +15,13 @@ from torch import Tensor, nn
 
 SAFE = ".safetensors"
 PICKLES = (".bin", ".ckpt", ".pickle", ".pkl", ".pt", ".pth")
-"""Endings under which weights are kept as pickles."""
+"""File extensions of pickled weights."""
 PICKLED = (b"PK\x03\x04", b"\x80\x02", b"\x80\x03", b"\x80\x04", b"\x80\x05")
-"""How such files begin: torch.save's zip, or a pickle of protocol 2 to 5."""
+"""The magic bytes of pickled weights: torch.save's zip, or a pickle of protocol 2 to 5."""
 HEADER = 8
 """Bytes at the start of a safetensors file that give its header's length; a brace follows them."""
 MOST_MAPPED = 2**24
-"""Bytes of one file that stay in memory after they were read."""
+"""The number of bytes read after which a memory-mapped file is reopened to free its pages."""
 
 
 class MappedFile:

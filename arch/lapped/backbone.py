@@ -41,7 +41,7 @@ FINE_RATE = 4.0
 """Relative learning rate of the narrow blocks at the finest level. At the rate that suits them,
 most gates of the wider blocks would close for good."""
 PIXEL_GAIN = 1 / 32
-"""Stands in for whitening where the inputs are pixels, which are strongly correlated."""
+"""The input scale that replaces whitening for raw pixels, which are strongly correlated."""
 
 
 @register(BackboneConfig, "lapped_cnn")
@@ -80,7 +80,7 @@ class LappedCNNConfig(BackboneConfig):
             )
 
     def gains(self) -> list[Tensor]:
-        """The whitening of each level."""
+        """The per-channel whitening factors of each level."""
         return [whitening(channels, level=level) for level, channels in enumerate(self.channels)]
 
     def level_blocks(self, level: int, count: int) -> nn.Sequential:
@@ -119,7 +119,7 @@ class LappedViTConfig(LappedCNNConfig, TrunkConfig):
 
 
 class Lapped(Backbone):
-    """Every weight is trained, those of the fitted linear path included."""
+    """A VAE initialised as a fitted lapped transform, which is trained with all other weights."""
 
     stride = STRIDE
     starts_from_data = True
@@ -270,7 +270,7 @@ class Decoder(Stream, nn.Module):
         self.head = Head(fine, PATCH_SIZE)
 
     def forward(self, z: Tensor, observed: int | Tensor | None = None) -> Tensor:
-        """Groups from ``observed`` on are predicted."""
+        """Decode latents to pixels, predicting the groups from index ``observed`` on."""
         z = z.permute(0, 2, 3, 4, 1).contiguous()
         if observed is None or (isinstance(observed, int) and observed == z.shape[1]):
             return self._reconstructed(z, training=observed is not None)

@@ -12,9 +12,9 @@ from arch.layers.streaming import Past, Stream
 from arch.layers.trunk import TransformerStack, TrunkConfig
 
 NORM_EPS = 0.02
-"""Large, so that flat regions are not amplified and a block can still tell contrast."""
+"""The RMS norm's epsilon. It is large, so that flat regions stay weak and contrast is kept."""
 CHANGE_GAIN = 3.0
-"""Differences between groups are smaller than the tokens; this brings them to a similar scale."""
+"""The factor that brings the small differences between groups to the scale of the tokens."""
 BRANCH_GAIN = 0.25
 """Scale of a branch's output: roughly the error of the fit in one component."""
 
@@ -49,7 +49,7 @@ class ConvBlock(Stream, nn.Module):
         self.out = zero_linear(hidden, channels)
 
     def forward(self, x: Tensor, context: int = 0) -> Tensor:
-        """The first ``context`` groups are only looked back at, and left out of the result."""
+        """Apply the block. The first ``context`` groups serve as input but are not returned."""
         y = self.norm(x * self.gain.to(x.dtype))
         y = _with_changes(y, None) if self.temporal else y
         return (
@@ -85,7 +85,7 @@ def _halves(images: Tensor) -> tuple[Tensor, ...]:
 
 
 class _Gated(torch.autograd.Function):
-    """Writes both halves of the gradient in place, and computes the sigmoid only once."""
+    """SiLU gating that computes the sigmoid once and writes both gradient halves in place."""
 
     @staticmethod
     def forward(ctx: Any, images: Tensor) -> Tensor:
@@ -124,7 +124,7 @@ def _with_changes(y: Tensor, before: Tensor | None) -> Tensor:
 
 
 class _WithChanges(torch.autograd.Function):
-    """Works in place, where autograd would pad the gradient of every slice with zeros."""
+    """:func:`_with_changes` with in-place gradients; autograd would zero-pad those of slices."""
 
     @staticmethod
     def forward(ctx: Any, y: Tensor) -> Tensor:

@@ -21,7 +21,7 @@ HISTORY = 2 * PATCH.time
 ESTIMATES = 6
 """Flows that :func:`measured_flows` returns: three pairs of frames at two resolutions."""
 HORIZONS = (3.0, 10.0)
-"""Frames after which each of the two learned velocities has mostly died down."""
+"""The time constants, in frames, over which the two learned velocities decay."""
 DAMPING = 1e-3
 """Added to squared gradients, so that a flat region has no flow instead of an arbitrary one."""
 WIDTH, BLOCKS = 32, 3
@@ -29,7 +29,7 @@ WIDTH, BLOCKS = 32, 3
 
 
 class Motion(nn.Module):
-    """Displacements of future pixels, from the end of the observed clip."""
+    """Predicts the displacement of each pixel in future frames from the last observed frames."""
 
     gain: Tensor
 
@@ -127,7 +127,7 @@ def _gathered(images: Tensor, x: Tensor, y: Tensor) -> Tensor:
 # --- The predictor
 
 PREDICTION_GAIN = 3.0
-"""The error of repeating the last frame is that much larger than that of the fit."""
+"""The predictor's output scale: the error of repeating the last frame over that of the fit."""
 
 
 class Predictor(nn.Module):
@@ -148,7 +148,7 @@ class Predictor(nn.Module):
         self.motion = Motion(gain) if warp else None
 
     def forward(self, x: Tensor, z: Tensor, ahead: Tensor, skip: int = 0) -> Tensor:
-        """Tokens of what each padded group adds to the last observed frame; 0 where observed.
+        """Tokens of each padded group's change from the last observed frame; 0 where observed.
 
         Args:
             x: tokens (B, t, 2h, 2w, D).
@@ -172,7 +172,7 @@ class Predictor(nn.Module):
     def complete(
         self, pixels: Tensor, x: Tensor, ahead: Tensor, *, known: int, alike: bool = False
     ) -> Tensor:
-        """The clip (B, 3, T, H, W) with its future.
+        """Complete a clip (B, 3, T, H, W) by correcting and warping its last observed frame.
 
         Args:
             pixels: (B, 3, T, H, W), frames where observed and corrections elsewhere.

@@ -22,7 +22,7 @@ PATCH = Stride(time=4, space=4)
 PATCH_SIZE = 3 * PATCH.time * PATCH.space**2
 STRIDE = Stride(time=4, space=16)
 AXES = (2, 3)
-"""Height and width in tokens (B, t, h, w, D)."""
+"""The indices of the height and width axes in tokens (B, t, h, w, D)."""
 PANS = ((0, 1), (1, 0), (0, -1), (-1, 0), (0, 0), (0, 3), (3, 0), (0, -3), (-3, 0), (0, 0))
 """Velocities, in pixels per frame, with which a fit animates images."""
 DEBLOCKING = 1 / 8
@@ -47,7 +47,7 @@ def whitening(channels: int, *, level: int) -> Tensor:
 
 
 def constant(values: Tensor) -> Tensor:
-    """A copy on the default device. Arithmetic on the meta device would import torch's compiler."""
+    """Copy values to the default device. Arithmetic on "meta" would import torch's compiler."""
     return torch.tensor(values.tolist())
 
 
@@ -67,7 +67,7 @@ class Projection(nn.Module):
         self.weight.data.diagonal().copy_(1 / (gain[:outputs] * LINEAR_RATE))
 
     def matrix(self) -> Tensor:
-        """The map itself (outputs, inputs), in the precision of the weights."""
+        """The effective weight matrix (outputs, inputs), in the precision of the weights."""
         # DeepSpeed casts parameters to bf16 and leaves buffers in fp32.
         return self.weight * self.scale.to(self.weight.dtype)
 
@@ -158,11 +158,11 @@ class Transform:
 
     levels: tuple[Tensor, Tensor, Tensor]
     overlaps: tuple[Tensor, ...]
-    """One for each of ``AXES``."""
+    """The matrices that mix tokens across cell borders, one for each of ``AXES``."""
 
 
 def fit_transform(clips: Sequence[Tensor], *, channels: tuple[int, int, int]) -> Transform:
-    """Fit level after level to ``clips``, each (B, 3, T, H, W) of any valid size."""
+    """Fit the lapped transform, one PCA per level, to clips (B, 3, T, H, W) of any valid size."""
     videos = [_animated(x, number=i) if x.shape[2] == 1 else x for i, x in enumerate(clips)]
     videos.append(smooth_noise(STRIDE, patches=4 * channels[2]))
     tokens = [to_patches(x, PATCH) for x in videos]
@@ -185,7 +185,7 @@ def fit_transform(clips: Sequence[Tensor], *, channels: tuple[int, int, int]) ->
 
 
 def _animated(images: Tensor, *, number: int) -> Tensor:
-    """Images as clips that pan, each batch in its own way, so that motion gets components too."""
+    """Turn images into panning clips, so that the fit sees motion. ``number`` selects the pan."""
     down, right = PANS[number % len(PANS)]
     frames = [images]
     for _ in range(PATCH.time):

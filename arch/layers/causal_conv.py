@@ -64,7 +64,7 @@ def unfolded_conv3d(
 
 
 def _windows(x: Tensor, axis: int, taps: int, stride: int) -> list[Tensor]:
-    """For each tap, the view of ``x`` that it meets along ``axis``."""
+    """The strided views of ``x`` that each kernel tap multiplies along ``axis``."""
     span = x.shape[axis] - taps + 1
     before = (slice(None),) * (x.ndim + axis)
     return [x[(*before, slice(tap, tap + span, stride))] for tap in range(taps)]
@@ -151,7 +151,7 @@ def _padded(x: Tensor, times: int) -> Tensor:
 
 
 class _Padded(torch.autograd.Function):
-    """Adds the copies' gradients to the first frame's in place, since nothing else holds them.
+    """First-frame padding that sums the copies' gradients in place, as nothing else holds them.
 
     Autograd would pad them to a whole clip in channels-first order, and add that.
     """
@@ -179,7 +179,7 @@ def last_frames(x: Tensor, times: int, before: Tensor) -> Tensor:
 
 
 class CausalConv3d(Stream, nn.Conv3d):
-    """Output frame ``j`` depends on input frames up to ``j * stride`` only.
+    """A 3D convolution whose output frame ``j`` sees only input frames up to ``j * stride``.
 
     The first frame is repeated to the left in time; space is padded with zeros. Hence a stride of
     2 takes 1 + 2n frames to 1 + n, and on a single frame the layer is the 2D convolution whose
@@ -233,11 +233,11 @@ class CausalConv3d(Stream, nn.Conv3d):
         return unfolding_pays(x, self.weight, positions=frames * self._pixels(x))
 
     def _pixels(self, x: Tensor) -> int:
-        """Positions in one output frame of all clips."""
+        """The number of pixels in one output frame, times the batch size."""
         return x.shape[0] * (x.shape[3] // self.stride[1]) * (x.shape[4] // self.stride[2])
 
     def stream(self, x: Tensor, past: Past | None) -> tuple[Tensor, Past]:
-        """The cache holds the input frames that the next output frame needs."""
+        """Convolve one chunk, and cache the input frames that the next output frame needs."""
         before = repeat_first(x[:, :, :1], self.past) if past is None else past[0]
         kept = last_frames(x, self.kernel_size[0] - self.stride[0], before)
         return self(x, None if past is None else before), (kept,)
@@ -282,7 +282,7 @@ class CausalUpsampleConv3d(Stream, nn.Conv3d):
         return without_first(out, int(self.time and before is None))
 
     def stream(self, x: Tensor, past: Past | None) -> tuple[Tensor, Past]:
-        """Doubled frames mix with the last one before them, others with the last two."""
+        """Upsample one chunk. Cache the last input frame if time doubles, else the last two."""
         before = repeat_first(x[:, :, :1], self.past) if past is None else past[0]
         return self(x, None if past is None else before), (last_frames(x, self.past, before),)
 
@@ -313,7 +313,7 @@ def _present_learns(weight: Tensor) -> Tensor:
 
 
 def _folded(weight: Tensor, time: Tensor) -> Tensor:
-    """The kernel (C, C', k, 4, 4) on the small clip, from 3 x 3 x 3 taps by one product.
+    """Fold upsampling into a 3 x 3 x 3 kernel, giving a transposed kernel (C, C', k, 4, 4).
 
     Args:
         weight: (C', C, 3, 3, 3).
@@ -328,12 +328,12 @@ def _folded(weight: Tensor, time: Tensor) -> Tensor:
 
 
 def _reversed(device: torch.device) -> Tensor:
-    """(3, 3): three taps as those of a transposed convolution."""
+    """The (3, 3) matrix that reverses three kernel taps for a transposed convolution."""
     return torch.eye(3, device=device).flip(0)
 
 
 def _doubled(device: torch.device) -> Tensor:
-    """(4, 3): three taps on a doubled signal as four of a transposed convolution of stride 2.
+    """The (4, 3) matrix from taps on a 2x upsampled signal to stride-2 transposed-conv taps.
 
     Each small cell stands for two neighbours, which meet neighbouring taps.
     """

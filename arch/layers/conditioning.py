@@ -37,7 +37,7 @@ def sinusoids(positions: Tensor, *, width: int) -> Tensor:
 
 
 def plane_positions(h: int, w: int, *, width: int, device: torch.device) -> Tensor:
-    """(h * w, width): the column's sinusoids in the first half, the row's in the second (MAE)."""
+    """2D position embeddings (h * w, width): the column's sinusoids, then the row's (MAE)."""
     rows, columns = torch.meshgrid(
         torch.arange(h, device=device), torch.arange(w, device=device), indexing="ij"
     )
@@ -48,7 +48,7 @@ def plane_positions(h: int, w: int, *, width: int, device: torch.device) -> Tens
 # --- Time and class
 
 INIT_STD = 0.02
-"""Deviation of the fresh weights of time network and label table (Latte, after DiT)."""
+"""The initial standard deviation of the time and label embedding weights (Latte, after DiT)."""
 TIME_FREQUENCIES = 256
 """Width of the sinusoidal time embedding (Latte, after DiT)."""
 TIME_SCALE = 1000.0
@@ -73,7 +73,7 @@ class Linear(nn.Linear):
 
 
 class NormalLinear(Linear):
-    """Weight from N(0, 0.02^2): the layers of the time network."""
+    """A linear layer with initial weights from N(0, 0.02^2), for the time embedding."""
 
     def reset_parameters(self) -> None:
         normal_(self.weight, std=INIT_STD)
@@ -81,7 +81,7 @@ class NormalLinear(Linear):
 
 
 class ZeroLinear(Linear):
-    """All zero: the layers that must start silent (adaLN-Zero, DiT section 3.2)."""
+    """A linear layer whose weight and bias start at zero (adaLN-Zero, DiT section 3.2)."""
 
     def reset_parameters(self) -> None:
         nn.init.zeros_(self.weight)
@@ -89,7 +89,7 @@ class ZeroLinear(Linear):
 
 
 class LabelTable(nn.Embedding):
-    """One row per class, and a last one for "no class"; N(0, 0.02^2)."""
+    """Class embeddings, with a last row for the null label, initialised from N(0, 0.02^2)."""
 
     def reset_parameters(self) -> None:
         normal_(self.weight, std=INIT_STD)
@@ -129,7 +129,7 @@ class Modulation(nn.Module):
 
 
 class Context(NamedTuple):
-    """Text as the blocks see it."""
+    """Embedded caption tokens and their padding mask, for cross-attention."""
 
     tokens: Tensor
     """(B, 1 + L, width)."""
@@ -151,7 +151,7 @@ class TextEmbedding(nn.Module):
         self.pooled = Linear(width, width)
 
     def forward(self, text: Tensor, lengths: Tensor) -> tuple[Context, Tensor]:
-        """The context and the mean (B, width) of captions (B, L, channels) of these lengths."""
+        """Embed padded captions (B, L, channels) as a context and a pooled vector (B, width)."""
         batch, length, channels = text.shape
         mask = PrefixMask.of(lengths + 1, keys=length + 1)
         real = mask.dense[:, 0, 0, 1:, None]

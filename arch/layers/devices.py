@@ -64,7 +64,7 @@ def processor() -> dict[str, str]:
 # --- Linear layers
 
 X86 = ("x86_64", "AMD64")
-"""On Arm, oneDNN's fast kernels need weights in a layout of their own, which ours are not."""
+"""The architectures where we use oneDNN. On Arm, its fast kernels need another weight layout."""
 LARGE = 2**27
 """The fewest multiplications for which oneDNN is used: 128 rows of a 1024 x 1024 layer. Ours: below
 it the overhead of a call matters, and tiny networks stay as they are."""
@@ -85,7 +85,7 @@ def faster_linear(x: Tensor, weight: Tensor, bias: Tensor | None = None) -> Tens
 
 
 def matmul(a: Tensor, b: Tensor) -> Tensor:
-    """a (n, k) by b (k, m) -> (n, m), through oneDNN on AMD processors if no graph is recorded."""
+    """Multiply a (n, k) by b (k, m), using oneDNN on AMD processors if gradients are disabled."""
     return product(a, b.T) if not torch.is_grad_enabled() and on_amd(a, b) else a @ b
 
 
@@ -107,7 +107,7 @@ def linear(x: Tensor, weight: Tensor, bias: Tensor | None) -> Tensor:
 
 
 def product(a: Tensor, b: Tensor, bias: Tensor | None = None) -> Tensor:
-    """a (n, k) by the transpose of b (m, k), plus a bias (m,) -> (n, m); it has no gradient."""
+    """Compute ``a @ b.T + bias`` for a (n, k), b (m, k) and bias (m,); not differentiable."""
     if not _suits(a, b, sides=(*a.shape, len(b))):
         return F.linear(a, b, bias)
     # With any other layout, oneDNN falls back to a kernel that is a thousand times slower.
@@ -117,7 +117,7 @@ def product(a: Tensor, b: Tensor, bias: Tensor | None = None) -> Tensor:
 
 
 def _suits(*factors: Tensor, sides: tuple[int, ...]) -> bool:
-    """Whether oneDNN computes a product of these sides; if so, those of its gradients too."""
+    """Whether to use oneDNN for a matrix product of these dimensions, and for its gradients."""
     if torch.compiler.is_compiling() or torch.is_autocast_enabled("cpu"):
         return False
     return (
@@ -153,7 +153,7 @@ class _Linear(torch.autograd.Function):
 # --- RMS norm
 
 EPS = 1e-6
-"""Below bfloat16's smallest useful square; the value every peer uses (Wan, LTX)."""
+"""The RMS norm's epsilon, as in all peers (Wan, LTX); below bfloat16's smallest useful square."""
 
 
 class ChannelRMSNorm(nn.Module):

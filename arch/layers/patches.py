@@ -71,7 +71,7 @@ class _ByRows(torch.autograd.Function):
 # --- Principal components
 
 PRIOR_CONTRAST = 0.01
-"""Standard deviation of the fallback's pixels: about one level of 255, so any real detail wins."""
+"""Standard deviation of :func:`smooth_noise`: about one 8-bit level, so real detail dominates."""
 EXACT_UP_TO = 768
 """Largest dimension for which a full eigendecomposition is always used."""
 
@@ -117,11 +117,11 @@ def principal_components(batches: Iterable[Tensor], count: int) -> Tensor:
 # --- The cosine transform
 
 CORRELATION = 0.95
-"""Between neighbouring pixels: the value of the literature on transform coding."""
+"""The assumed correlation of neighbouring pixels, from the literature on transform coding."""
 CORRELATION_IN_TIME = 0.9
-"""Between a pixel and itself a frame later. Ours: what moves makes frames less alike."""
+"""The assumed correlation of a pixel between adjacent frames. Ours: motion makes it lower."""
 CORRELATION_OF_COLOURS = 0.9
-"""Between red and green, and green and blue. Ours: natural pictures are mostly grey."""
+"""The assumed red-green and green-blue correlation. Ours: natural pictures are mostly grey."""
 DEVIATION = 0.5
 """Standard deviation of pixels in [-1, 1]. Ours: that of pictures that use most of the range."""
 
@@ -139,7 +139,7 @@ class PatchCosines(nn.Module):
     back: Tensor
 
     def __init__(self, patch: tuple[int, int, int], *, coefficients: int) -> None:
-        """Build both matrices.
+        """Build the matrices of the forward and the inverse transform.
 
         Args:
             patch: pixels along (time, height, width), whose values lie in the order (time, height,
@@ -180,7 +180,7 @@ class PatchCosines(nn.Module):
 
 
 def _cosines(length: int) -> Tensor:
-    """The orthonormal DCT-II (length, length), slowest first."""
+    """The orthonormal DCT-II matrix (length, length), lowest frequency first."""
     places = torch.arange(length, dtype=torch.float64)
     rows = torch.cos(math.pi / length * (places + 0.5) * places[:, None]) * math.sqrt(2 / length)
     return rows * torch.where(places == 0, math.sqrt(0.5), 1.0)[:, None]

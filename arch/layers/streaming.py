@@ -61,12 +61,12 @@ def by_group(layers: Iterable[nn.Module], x: Tensor, *, stride: int) -> Tensor:
 
 
 def part(past: Past | None, index: int) -> Past | None:
-    """One layer's share of the past; none before the first chunk."""
+    """The streaming cache of the layer at ``index``; None for the first chunk."""
     return None if past is None else past[index]
 
 
 def check_chunk(frames: int, *, stride: int, first: bool) -> None:
-    """Refuse a chunk that does not end with a group.
+    """Check that a chunk's length is a whole number of frame groups.
 
     Raises:
         ValueError: naming the nearest lengths that do.

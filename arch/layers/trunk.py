@@ -22,7 +22,7 @@ from arch.ranges import Channels, Count, Depth, Range
 
 
 def split_head(head_dim: int) -> tuple[int, int, int]:
-    """How many of a head's ``head_dim / 2`` pairs turn with time, height and width.
+    """Divide a head's ``head_dim / 2`` rotary channel pairs among time, height and width.
 
     A quarter goes to time and the rest to space in equal parts: 16, 24, 24 of a 128-wide head.
 
@@ -43,7 +43,7 @@ def angles(
     device: torch.device,
     start: int | Tensor = 0,
 ) -> Tensor:
-    """Angle of every pair at every position of a (t, h, w) grid: (t * h * w, head_dim / 2).
+    """The rotary angles (t * h * w, head_dim / 2) of every position in a (t, h, w) grid.
 
     ``start`` is the time index at which the grid begins; an exported graph passes a tensor.
 
@@ -62,7 +62,7 @@ def angles(
 
 
 def rotate(x: Tensor, angle: Tensor) -> Tensor:
-    """Turn the pairs of ``x`` (B, heads, N, D) by ``angle`` (N, D / 2), in the dtype of ``x``.
+    """Apply rotary positions ``angle`` (N, D / 2) to ``x`` (B, heads, N, D), in its dtype.
 
     Channel i is paired with channel i + D / 2.
     """
@@ -75,7 +75,7 @@ def rotate(x: Tensor, angle: Tensor) -> Tensor:
 
 
 def pack(batches: Sequence[Tensor]) -> Tensor:
-    """Batches (B, t, h, w, D), each of its own sizes -> all their tokens (1, N, D)."""
+    """Concatenate batches (B, t, h, w, D) of different sizes into one sequence (1, N, D)."""
     return torch.cat([x.flatten(0, 3) for x in batches])[None]
 
 
@@ -149,7 +149,7 @@ class TransformerStack(Stream, nn.Module):
         self.norm = RMSNorm(config.width, eps=EPS) if has_norm else nn.Identity()
 
     def forward(self, x: Tensor, observed: Tensor | None) -> Tensor:
-        """``observed`` (B,): how many leading groups of each clip may be attended to."""
+        """Run the blocks. Full attention sees only each clip's first ``observed`` (B,) groups."""
         grid = t, h, w = x.shape[1], x.shape[2], x.shape[3]
         mask: Mask = None
         if observed is not None:
@@ -161,7 +161,7 @@ class TransformerStack(Stream, nn.Module):
         return rearrange(tokens, "b (t h w) d -> b t h w d", t=t, h=h, w=w)
 
     def stream(self, x: Tensor, past: Past | None) -> tuple[Tensor, Past]:
-        """The cache holds the number of groups seen, and each block's windowed keys and values.
+        """Process one chunk; cache the group count and each block's windowed keys and values.
 
         Raises:
             ValueError: if attention is not causal.
@@ -185,7 +185,7 @@ class TransformerStack(Stream, nn.Module):
     def packed(
         self, batches: Sequence[Tensor], observed: Sequence[Tensor] | None = None
     ) -> list[Tensor]:
-        """Clips of several sizes, none of which sees another, in one pass without padding.
+        """Process clips of different sizes independently, in one pass without padding.
 
         Args:
             batches: (B, t, h, w, D) each; sizes may differ between batches.
@@ -239,7 +239,7 @@ class TransformerBlock(nn.Module):
     def stream(
         self, x: Tensor, angle: Tensor, *, groups: int, past: Past | None
     ) -> tuple[Tensor, Past]:
-        """A chunk of ``groups`` groups, see :class:`arch.layers.streaming.Stream`."""
+        """Process a chunk of ``groups`` groups; see :class:`arch.layers.streaming.Stream`."""
         mixed, past = self.attention.stream(self.norm1(x), angle, groups=groups, past=past)
         return self._mlp(x + mixed), past
 
@@ -268,7 +268,7 @@ class SelfAttention(nn.Module):
         nn.init.zeros_(self.out.weight)
 
     def forward(self, x: Tensor, angle: Tensor, *, mask: Mask) -> Tensor:
-        """(B, n, D) -> (B, n, D): this process's n of the N tokens that ``mask`` refers to."""
+        """Attend from this process's shard (B, n, D) of the N tokens that ``mask`` covers."""
         q, k, v = self._queries_keys_values(x, angle)  # N tokens, some heads
         mixed = attention(q, k, v, mask=mask, backend=self.backend)
         mixed = self.sequence.exchange(mixed, whole=1, length=self.heads, split=2)  # n, all heads
@@ -277,7 +277,7 @@ class SelfAttention(nn.Module):
     def stream(
         self, x: Tensor, angle: Tensor, *, groups: int, past: Past | None
     ) -> tuple[Tensor, Past]:
-        """The cache holds the keys and values of all earlier groups within the window."""
+        """Process one chunk, and cache the keys and values of the groups within the window."""
         q, k, v = self._queries_keys_values(x, angle)
         if past is not None:
             k, v = torch.cat([past[0], k], dim=2), torch.cat([past[1], v], dim=2)

@@ -157,7 +157,7 @@ def arguments_of(cls: Any, config: Mapping[str, Any]) -> dict[str, Any]:
 
 
 def geometry_of(config: Mapping[str, Any]) -> Geometry:
-    """Measure the network that a ``config.json`` describes.
+    """Find the latent channels, strides and size limits of the VAE in a ``config.json``.
 
     Raises:
         ValueError: with one line, if it cannot be built or does not behave like a backbone.

@@ -76,7 +76,7 @@ class DiffusersConfig(PeerConfig):
     causal: ClassVar[bool]
     lead: ClassVar[int] = 0
     chunk: ClassVar[int] = 1
-    """These three are as in :class:`Geometry`."""
+    """``causal``, ``lead`` and ``chunk`` have the same meanings as in :class:`Geometry`."""
 
     sizes: dict[str, Any] = field(default_factory=dict)
     """Constructor arguments that change the size of the diffusers model; allowed only with random
@@ -140,7 +140,7 @@ class DiffusersConfig(PeerConfig):
             )
 
     def _check_stride(self, peer: Peer) -> None:
-        """Refuse another VAE of the same class: Wan2.2's larger models come with Wan2.1's."""
+        """Check the loaded VAE's spatial stride, since larger Wan2.2 models ship Wan2.1's VAE."""
         side = 4 * peer.stride.space
         with torch.no_grad():
             cells = peer.encode(torch.zeros(1, 3, 1, side, side)).mean.shape[3]
@@ -154,7 +154,7 @@ class DiffusersConfig(PeerConfig):
 @register(PeerConfig, "wan2.1")
 @dataclass(frozen=True, kw_only=True)
 class Wan21Config(DiffusersConfig):
-    """126.9M, t4 s8 c16; Apache-2.0. Encodes four frames, decodes one group at a time."""
+    """Wan2.1's VAE: 126.9M parameters, t4 s8 c16; Apache-2.0. It runs one group at a time."""
 
     autoencoder = "AutoencoderKLWan"
     published = "hub:Wan-AI/Wan2.1-T2V-1.3B-Diffusers/vae"
@@ -167,7 +167,7 @@ class Wan21Config(DiffusersConfig):
 @register(PeerConfig, "wan2.2")
 @dataclass(frozen=True, kw_only=True)
 class Wan22Config(DiffusersConfig):
-    """704.7M, t4 s16 c48; Apache-2.0. The one peer with our strides that people use."""
+    """Wan2.2's VAE: 704.7M parameters, t4 s16 c48; Apache-2.0. The only popular t4 s16 peer."""
 
     autoencoder = "AutoencoderKLWan"
     published = "hub:Wan-AI/Wan2.2-TI2V-5B-Diffusers/vae"
@@ -197,7 +197,10 @@ class Wan22Config(DiffusersConfig):
 @register(PeerConfig, "cogvideox")
 @dataclass(frozen=True, kw_only=True)
 class CogVideoXConfig(DiffusersConfig):
-    """215.6M, t4 s8 c16; code Apache-2.0. Its GroupNorm over chunks of 8 frames is not causal."""
+    """CogVideoX's VAE: 215.6M parameters, t4 s8 c16; code Apache-2.0.
+
+    Its GroupNorm over chunks of 8 frames is not causal.
+    """
 
     autoencoder = "AutoencoderKLCogVideoX"
     published = "hub:zai-org/CogVideoX-2b/vae"
@@ -210,7 +213,7 @@ class CogVideoXConfig(DiffusersConfig):
 @register(PeerConfig, "hunyuanvideo")
 @dataclass(frozen=True, kw_only=True)
 class HunyuanVideoConfig(DiffusersConfig):
-    """246.5M, t4 s8 c16; Tencent community licence."""
+    """HunyuanVideo's VAE: 246.5M parameters, t4 s8 c16; Tencent community licence."""
 
     autoencoder = "AutoencoderKLHunyuanVideo"
     published = "hub:hunyuanvideo-community/HunyuanVideo/vae"
@@ -222,7 +225,7 @@ class HunyuanVideoConfig(DiffusersConfig):
 @register(PeerConfig, "hunyuanvideo1.5")
 @dataclass(frozen=True, kw_only=True)
 class HunyuanVideo15Config(DiffusersConfig):
-    """1,260.6M, t4 s16 c32; Tencent community licence."""
+    """HunyuanVideo-1.5's VAE: 1,260.6M parameters, t4 s16 c32; Tencent community licence."""
 
     autoencoder = "AutoencoderKLHunyuanVideo15"
     published = "hub:hunyuanvideo-community/HunyuanVideo-1.5-Diffusers-480p_t2v/vae"
@@ -234,7 +237,7 @@ class HunyuanVideo15Config(DiffusersConfig):
 @register(PeerConfig, "vidtok")
 @dataclass(frozen=True, kw_only=True)
 class VidTokConfig(DiffusersConfig):
-    """199.5M, t4 s16 c16; MIT. Of the published sizes the one with our strides."""
+    """The published VidTok variant that has our strides: 199.5M parameters, t4 s16 c16; MIT."""
 
     autoencoder = "AutoencoderVidTok"
     arguments: ClassVar[dict[str, Any]] = {"ch_mult": [1, 2, 4, 4, 4], "z_channels": 16}
@@ -272,7 +275,7 @@ LEVELS = "block_out_channels"
 @register(PeerConfig, "sd-vae")
 @dataclass(frozen=True, kw_only=True)
 class ImageVAEConfig(DiffusersConfig):
-    """83.7M, t1 s8 c4; MIT. Stable Diffusion's VAE, or any other ``AutoencoderKL`` with weights.
+    """Stable Diffusion's VAE (83.7M parameters, t1 s8 c4; MIT), or any trained ``AutoencoderKL``.
 
     It is applied frame by frame, as in Latte's own paper.
     """

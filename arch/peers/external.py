@@ -26,14 +26,14 @@ from arch.ranges import Cells, Channels, Range
 from arch.registry import register
 
 Level = Annotated[float, Range(-65_535.0, 65_535.0)]
-"""A value of a pixel; the widest are those of 16 bits."""
+"""A pixel value, in a range wide enough for 16-bit images."""
 AXES = "BCTHW"
 
 
 @register(PeerConfig, "external")
 @dataclass(frozen=True, kw_only=True)
 class ExternalConfig(PeerConfig):
-    """Where code and weights are, and how the network is called."""
+    """A third-party VAE: the location of its code and weights, and how to call it."""
 
     checkout: str
     """Folder with the third-party VAE's source code, from which ``target`` is imported."""
@@ -270,7 +270,7 @@ class External(Backbone):
 
 
 def _ramp(size: tuple[int, ...], device: torch.device) -> Tensor:
-    """Pixels from black to white: some code checks their range."""
+    """A test clip that ramps from black to white, since some VAEs check their input's range."""
     return torch.linspace(-1.0, 1.0, math.prod(size), device=device).reshape(size)
 
 

@@ -11,7 +11,7 @@ from arch.layers.latte_block import GELU, NORM_EPS, Block
 
 
 def literal_block(block: Block, x: Tensor, condition: Tensor) -> Tensor:
-    """What ``block`` does to rows of tokens that attend to each other, written plainly.
+    """Apply ``block`` to token sequences with a plain reference implementation.
 
     adaLN is evaluated for each row, as the published code repeats the condition for each frame
     before spatial blocks and for each cell before temporal ones.
@@ -74,7 +74,7 @@ class DiffusersLatte(nn.Module):
     def __init__(
         self, *, depth: int, width: int, heads: int, channels: int, groups: int, cells: int
     ) -> None:
-        """``depth`` blocks in all, for latents (``channels``, ``groups``, ``cells``, ``cells``).
+        """Build ``depth`` blocks for latents (``channels``, ``groups``, ``cells``, ``cells``).
 
         Raises:
             ValueError: if diffusers is missing.

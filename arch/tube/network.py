@@ -82,7 +82,7 @@ class Block(nn.Module):
         self.leave = ZeroLinear(widths.hidden, width)
 
     def forward(self, x: Tensor, condition: Tensor, angle: Tensor | None) -> Tensor:
-        """Tokens under a condition (B, D); ``angle`` holds the rotary positions of attention."""
+        """Update the tokens given a condition (B, D) and the attention's rotary ``angle``."""
         modulation = self.modulation(condition).float()[:, None, None]
         scale, shift, *gate = torch.split(modulation, x.shape[-1], dim=-1)
         if self.attention is not None:
@@ -116,7 +116,7 @@ class Memory(nn.Module):
         self.widen = Linear(MEMORY_OUT, width)
 
     def forward(self, x: Tensor, condition: Tensor) -> Tensor:
-        """Tokens under a condition (B, D)."""
+        """Add frame-wide features to the tokens (B, h, w, width), given a condition (B, D)."""
         _, h, w, _ = x.shape
         basis = cosines(h, w, terms=self.terms, device=x.device) / self.terms
         cells = x.flatten(1, 2) + self.positions(basis.T * self.terms)
@@ -202,7 +202,7 @@ class TubeConfig(DenoiserConfig):
 
 
 class Tube(Denoiser):
-    """Velocity of a noisy latent clip, whose leading groups may be given."""
+    """A denoiser with one token per spatial position, which can continue given leading groups."""
 
     starts_from_data = True
     fitted_parameters = ("log_scale",)
@@ -317,7 +317,7 @@ class Tube(Denoiser):
         return normalized(tokens)
 
     def _condition(self, time: Tensor, known: Tensor) -> Tensor:
-        """(B, D) of the time and the number of given groups, each (B,)."""
+        """Embed the time and the number of given groups, each (B,), as a condition (B, D)."""
         octaves = torch.arange(FREQUENCIES, device=time.device) / 2 - 1
         angle = math.pi * time[:, None] * octaves.exp2()
         given = known[:, None] == torch.arange(self.config.groups, device=time.device)

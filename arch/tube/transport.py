@@ -22,7 +22,7 @@ from arch.layers.conditioning import Linear, ZeroLinear
 WINDOWS = (4.0, 4.0, 1.5, 0.7)
 """Deviations of the Gaussian windows in half cells, one for each refinement. Ours."""
 CUES = 3
-"""The last refinements, whose flows are returned."""
+"""The number of final refinement steps whose flows are returned."""
 DAMPING = 0.016
 """Added to squared gradients, so that a flat region has no flow. Ours, at feature variance 1."""
 POINTS = 4
@@ -31,7 +31,7 @@ POINTS = 4
 
 @torch.no_grad()
 def flow_cues(old: Tensor, new: Tensor, *, cells: tuple[int, int]) -> tuple[Tensor, Tensor]:
-    """Flows from coarse to fine, and the logarithm of the mismatch that each set out to explain.
+    """Estimate Lucas-Kanade flows from coarse to fine, and the log mismatch before each step.
 
     Args:
         old, new: (B, 1, H, W) in float32, of ``cells`` (h, w) latent cells.
@@ -80,14 +80,14 @@ RIDGE = 1e-4
 
 
 class Past(NamedTuple):
-    """What the warp takes from the given latents."""
+    """The features and motion of the conditioning latents, which are the inputs of the warp."""
 
     features: Tensor
-    """(B, FEATURES, SIDE h, SIDE w) of the last one."""
+    """The feature map (B, FEATURES, SIDE h, SIDE w) of the last given latent."""
     flows: Tensor
-    """(B, CUES, 2, 2h, 2w) from the one before it."""
+    """Optical flow estimates (B, CUES, 2, 2h, 2w) between the last two given latents."""
     tokens: Tensor
-    """(B, h, w, width): those flows, for the network."""
+    """The flows embedded as input tokens (B, h, w, width) for the denoiser."""
 
 
 class FittedLinear(nn.Module):
@@ -104,7 +104,7 @@ class FittedLinear(nn.Module):
 
 
 class Transport(nn.Module):
-    """Moves the last given latent to the time of every later group."""
+    """Warps the last given latent along predicted motion, to estimate each later group."""
 
     def __init__(self, channels: int, *, width: int, groups: int) -> None:
         super().__init__()

@@ -28,7 +28,7 @@ leaves 24 and 25 frames a second sharp for a generator of 30."""
 
 
 class Beginnings(ABC):
-    """What each sample continues."""
+    """A source of the conditioning frames that generated videos continue."""
 
     @abstractmethod
     def frames(self, index: int) -> Frames:
@@ -53,7 +53,7 @@ class Beginnings(ABC):
 
 @dataclass(frozen=True)
 class ShardBeginnings(Beginnings):
-    """Sample i continues clip i."""
+    """Conditioning frames from a sharded data set: sample i continues clip i."""
 
     clips: HeldOutClips
     groups: int
@@ -74,7 +74,7 @@ class ShardBeginnings(Beginnings):
 
 @dataclass(frozen=True, kw_only=True)
 class FileBeginnings(Beginnings):
-    """The samples take the files in turn. A file's class is its folder's name, as in packing."""
+    """Conditioning frames from files, used in rotation. A file's class is its folder's name."""
 
     files: list[Path]
     facts: GeneratorFacts
@@ -102,7 +102,7 @@ class FileBeginnings(Beginnings):
         return {1 + (len(self.frames(i)) - 1) // self.group for i in numbers}
 
     def say_rates(self, num: int) -> None:
-        """Name the first video whose frames cannot be picked at the generator's rate."""
+        """Warn about the first video whose frame rate does not match the generator's."""
         own = self.facts.playback_fps
         if not own or self.wanted == 1:
             return
@@ -124,7 +124,7 @@ class FileBeginnings(Beginnings):
             )
 
     def _step(self, rate: float) -> float:
-        """Frames of a video of this rate for each frame of a sample."""
+        """The number of source frames per generated frame, for a video at ``rate`` fps."""
         step = rate / self.facts.playback_fps if rate and self.facts.playback_fps else 1.0
         if step < BLENDED_BELOW:
             return step
@@ -161,7 +161,7 @@ class FileBeginnings(Beginnings):
 
 @dataclass(frozen=True)
 class MixedBeginnings(Beginnings):
-    """Files, or frames without a class, which the samples take in turn, each ``repeats`` times."""
+    """Conditioning from files or unlabelled frames, used in rotation, each ``repeats`` times."""
 
     parts: Sequence[FileBeginnings | Frames]
     group: int
@@ -223,7 +223,7 @@ def media_files(first: str) -> tuple[list[Path], list[Path]] | None:
 
 
 def whole_groups(clip: Frames, wanted: int, *, group: int, from_end: bool) -> Frames:
-    """``wanted`` frames from one end of a clip; of a shorter one, 1 + n * ``group``."""
+    """Take at most ``wanted`` frames from one end of a clip, rounded down to 1 + n * ``group``."""
     count = 1 + (min(len(clip), wanted) - 1) // group * group
     return clip[-count:] if from_end else clip[:count]
 

@@ -131,7 +131,7 @@ class DenoiserTrainingConfig(RunConfig):
         return replace(self.loss, min_time=self.loss.min_time or self.denoiser.default_min_time)
 
     def rates(self, step: int) -> tuple[float, ...]:
-        """The learning rate at ``step``, of the one network."""
+        """The denoiser's learning rate at ``step``, as a tuple of one element."""
         return (self.optimizer.rate(step, self.steps),)
 
     def check(self, processes: int) -> None:
@@ -147,7 +147,7 @@ class DenoiserTrainingConfig(RunConfig):
             self.latents.check(self.demand)
 
     def check_text(self) -> None:
-        """Raise ConfigError unless the denoiser takes what the text encoder gives."""
+        """Raise ConfigError unless the denoiser's text width matches the text encoder's."""
         channels = 0 if self.text is None else encoder_size(self.text.model)[0]
         if self.denoiser.text_channels != channels:
             remedy = f"set it to {channels}" if channels else "name its encoder as text.model"

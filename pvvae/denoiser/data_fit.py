@@ -20,15 +20,15 @@ from pvvae.run.folder import checkpoint_folders
 from pvvae.run.inputs import GENERATOR
 
 FIT_CELLS, EFFECT_CELLS = 20_000, 160
-"""Latent cells to which the start is fitted, and on which a channel's effect is measured. Ours."""
+"""The numbers of latent cells used to fit initial weights and to measure channel effects. Ours."""
 NUDGE = 0.2
 """Deviation of the noise that measures a channel's effect, relative to the channel's own."""
 LEAST_EFFECT = 1e-2
-"""Relative to the largest effect, so that a channel which the decoder ignores keeps a scale."""
+"""The floor on a channel's relative effect, so that an unused channel keeps a finite scale."""
 
 
 class DenoiserFit:
-    """The main process fits, and all get its result. The methods are collective calls."""
+    """Fits channel scales and initial weights on the main process; its methods are collective."""
 
     def __init__(self, latents: LatentSource, run: Path) -> None:
         self._latents, self._run = latents, run
@@ -37,7 +37,7 @@ class DenoiserFit:
         )
 
     def weighted_scale(self, exponent: float) -> LatentScale:
-        """The latents' scale with each channel's deviation at its effect on pixels ** ``exponent``.
+        """A normalisation that weights each channel by (its effect on pixels) ** ``exponent``.
 
         The mean variance stays 1. A resumed run keeps the scale that it began with.
         """
@@ -103,7 +103,7 @@ def fitted_start(
 
 @torch.no_grad()
 def channel_effects(backbone: Backbone, z: Tensor, scale: LatentScale) -> Tensor:
-    """(c,) change of the pixels, relative to the largest, when a channel of ``z`` gets noise."""
+    """The RMS pixel change (c,) from adding noise to each channel, relative to the largest."""
     noise = torch.randn(z.shape, generator=seeding.torch_generator(0, "channel effects"))
     pixels, effects = _decode(backbone, z), []
     for channel, deviation in enumerate(scale.deviation):

@@ -49,7 +49,7 @@ class Sampleable:
 
     @property
     def classes(self) -> tuple[str, ...]:
-        """Names of its labels; none if it was trained without."""
+        """The generator's class names; empty if it was trained without classes."""
         return self.facts.classes if self.facts.denoiser.num_classes else ()
 
     @property
@@ -107,7 +107,7 @@ class Sampleable:
             )
 
     def say_if_drifting(self, frames: int, backbone: Backbone) -> None:
-        """Say that a rollout of ``frames`` drifts, if it is over three training clips long."""
+        """Warn about drift if a rollout of ``frames`` is longer than three training clips."""
         window = frames_of(self.facts.shape[1], backbone)
         if frames > 3 * window:
             say(
@@ -116,7 +116,7 @@ class Sampleable:
             )
 
     def say_if_unlearned(self, groups: int, backbone: Backbone) -> None:
-        """Say what happens to a beginning of ``groups`` if training never gave that many."""
+        """Warn if the generator was not trained to continue from this number of groups."""
         learned = self.facts.history_groups
         if learned is None or groups in learned:
             return
@@ -141,11 +141,11 @@ class Generator(Sampleable):
     """Whether it is meant to be used with its averaged weights."""
 
     def denoiser(self, *, step: int | None = None, average: bool = True) -> Denoiser:
-        """Its network; see :func:`load_denoiser`."""
+        """Load the generator's denoiser; see :func:`load_denoiser`."""
         return load_denoiser(Path(self.name), step=step, average=average and self.average)
 
     def text_encoder(self, device: torch.device | None = None) -> TextEncoder:
-        """The encoder of its prompts, on ``device`` or as it is stored.
+        """Load the generator's text encoder, on ``device`` if one is given.
 
         Raises:
             ConfigError: if it takes no prompts, or the encoder is not available.
@@ -162,7 +162,7 @@ class Generator(Sampleable):
         return encoder
 
     def vae(self, other: str | PeerConfig | None = None, *, key: str = "vae") -> PredictiveVAE:
-        """Its VAE, or ``other``, which must have the same encoder.
+        """Load the generator's VAE, or ``other``, which must have the same encoder.
 
         Raises:
             ConfigError: beginning with ``key``, if that VAE is gone or has another encoder.
@@ -178,11 +178,11 @@ class Generator(Sampleable):
     def vae_with_source(
         self, other: str | PeerConfig | None
     ) -> tuple[str | PeerConfig, PredictiveVAE]:
-        """The result of :meth:`vae`, preceded by what it was opened from."""
+        """Load a VAE as :meth:`vae` does, and return (its path or peer config, the VAE)."""
         return self.own_vae() if other is None else (other, self.vae(other))
 
     def own_vae(self, *, key: str = "vae") -> tuple[str | PeerConfig, PredictiveVAE]:
-        """The source of its fine-tuned VAE or of the one that made its latents, and that VAE.
+        """Return (source, VAE) for the fine-tuned VAE, or else the one that made the latents.
 
         If the VAE has been trained further since, this loads the checkpoint that made the latents.
 

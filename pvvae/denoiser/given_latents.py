@@ -61,7 +61,7 @@ def leaking_backbone(
 def with_encoded_prefixes(
     backbone: Backbone, z: Tensor, known: Tensor, *, pixels: Tensor | None
 ) -> Tensor:
-    """``z`` (B, c, t, h, w), its first ``known`` (B,) groups encoded from their frames alone.
+    """Re-encode the first ``known`` (B,) groups of ``z`` (B, c, t, h, w) without later frames.
 
     Args:
         backbone: the network that encoded ``z``.

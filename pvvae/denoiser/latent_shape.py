@@ -18,7 +18,7 @@ from pvvae.pretrained.vae_source import fresh_vae
 from pvvae.run.folder import is_begun, read_config
 
 ASSUMED = {"latent_channels": 64, "groups": 5, "num_classes": 0}
-"""Until the latents exist: the paper's channels and groups (section 3.1), and no classes."""
+"""Defaults used until the latents exist: the paper's shape (section 3.1), and no classes."""
 
 
 def with_latent_shape(

@@ -33,7 +33,7 @@ def latte_scale(latte: Path) -> LatentScale:
 
 
 def latte_vaes(latte: Path) -> list[str | PeerConfig]:
-    """Where the VAE that made those latents may be, the likeliest place first; or the peer.
+    """Candidate paths of the VAE that made a denoiser's latents, likeliest first; or a peer config.
 
     Raises:
         ConfigError: if ``latte`` holds no denoiser, or was taken out of its box.
@@ -51,7 +51,7 @@ def latte_vaes(latte: Path) -> list[str | PeerConfig]:
 
 
 def latte_vae(latte: Path) -> str | PeerConfig:
-    """The first of :func:`latte_vaes`.
+    """The likeliest path, or the peer config, of the VAE that made a denoiser's latents.
 
     Raises:
         ConfigError: if there is none.
@@ -67,7 +67,7 @@ def latte_classes(latte: Path, scale: LatentScale) -> tuple[str, ...]:
 
 
 def check_null_label(latte: Path, *, key: str) -> None:
-    """Refuse to guide a denoiser that has not learned "no class".
+    """Check that a denoiser was trained with the null label, as classifier-free guidance requires.
 
     Raises:
         ConfigError: that begins with ``key``.
@@ -76,7 +76,7 @@ def check_null_label(latte: Path, *, key: str) -> None:
 
 
 def check_guided(facts: GeneratorFacts, *, name: str, key: str) -> None:
-    """:func:`check_null_label` for facts that were read already."""
+    """Check from a generator's metadata that it supports classifier-free guidance."""
     conditional = facts.denoiser.num_classes or facts.text
     if not (conditional and facts.null_label):
         how = "with label_dropout: 0" if conditional else "without classes"

@@ -34,9 +34,9 @@ class Noised:
     x: Tensor
     """(B, c, t, h, w) normalised latents."""
     noise: Tensor
-    """Like ``x``."""
+    """Standard normal noise, in the shape of ``x``."""
     time: Tensor
-    """(B,)."""
+    """The flow time of each clip, (B,)."""
     label: Tensor | None = None
     """(B,) classes, the null label where one was dropped; None without classes."""
     known: Tensor | None = None
@@ -96,7 +96,7 @@ class LossConfig:
         return [label for label, term in self.active_terms.items() if term.needs_pixels]
 
     def total(self, losses: Mapping[str, Tensor]) -> Tensor:
-        """The weighted sum () of what :func:`denoising_losses` returns."""
+        """The scalar weighted sum of the losses from :func:`denoising_losses`."""
         total = losses[FLOW] if self.weight_flow == 1 else self.weight_flow * losses[FLOW]
         for label, term in self.active_terms.items():
             total = total + term.weight * losses[TERM_PREFIX + label]
@@ -107,7 +107,7 @@ PLAIN = LossConfig()
 
 
 def with_terms(denoiser: Denoiser, config: LossConfig, *, seed: int) -> Network:
-    """The network to train; raises ConfigError if a term does not fit the denoiser."""
+    """Wrap a denoiser with its feature losses, if any; ConfigError if one does not fit it."""
     terms = config.feature_terms
     return DenoiserWithTerms(denoiser, terms, seed=seed) if terms else denoiser
 
@@ -131,7 +131,7 @@ class DenoiserWithTerms(Network):
 
     @property
     def segments(self) -> tuple[nn.Module, ...]:
-        """Those of the denoiser."""
+        """The denoiser's units of activation checkpointing and compilation."""
         return self.bare_denoiser.segments
 
     def forward(self, x: Tensor, *inputs: Any) -> Any:
@@ -154,7 +154,7 @@ def denoising_loss(
     *,
     dtype: torch.dtype = torch.float32,
 ) -> Tensor:
-    """The loss () that is trained; the denoiser takes ``dtype``."""
+    """Compute the total scalar training loss, casting the denoiser's input to ``dtype``."""
     return config.total(denoising_losses(denoiser, batch, config, dtype=dtype))
 
 
@@ -204,7 +204,7 @@ def _prediction(predicted: Tensor, batch: Noised) -> Prediction:
 
 
 def _mean_over_groups(error: Tensor, known: Tensor | None) -> Tensor:
-    """(B, c, t, h, w) -> (B, c, h, w), without the ``known`` (B,) leading groups."""
+    """Average (B, c, t, h, w) over t, leaving out the ``known`` (B,) leading groups."""
     if known is None:
         return error.mean(dim=2)
     generated = torch.arange(error.shape[2], device=error.device) >= known[:, None]

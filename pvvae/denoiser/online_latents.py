@@ -128,7 +128,7 @@ class OnlineConfig(ClipShape):
         )
 
     def latent_shape(self, backbone: Backbone) -> tuple[int, int, int, int]:
-        """(c, t, h, w) of what ``backbone`` makes of a clip.
+        """The shape (c, t, h, w) of the latents to which ``backbone`` encodes a clip.
 
         Raises:
             ConfigError: for a length or a size that it does not take.

@@ -306,19 +306,19 @@ def sample(
 
 
 def euler_step(slope: Slope, x: Tensor, now: float, after: float) -> None:
-    """First order, one evaluation."""
+    """Advance ``x`` in place by one first-order Euler step, with one velocity evaluation."""
     x.add_(slope(x, now), alpha=after - now)
 
 
 def heun_step(slope: Slope, x: Tensor, now: float, after: float) -> None:
-    """Second order: the mean of the slopes at both ends."""
+    """Advance ``x`` in place by a second-order step, with the mean of the slopes at both ends."""
     first = slope(x, now)
     second = slope(x.add(first, alpha=after - now), after)
     x.add_(first + second, alpha=0.5 * (after - now))
 
 
 def midpoint_step(slope: Slope, x: Tensor, now: float, after: float) -> None:
-    """Second order: the slope half way."""
+    """Advance ``x`` in place by a second-order step, with the slope at the step's midpoint."""
     half_way = 0.5 * (now + after)
     middle = x.add(slope(x, now), alpha=half_way - now)
     x.add_(slope(middle, half_way), alpha=after - now)

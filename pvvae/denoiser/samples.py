@@ -32,9 +32,9 @@ PROMPTS = "prompts.json"
 WORD_BYTES = 96
 """Maximum bytes per part of a file name: two parts and a temporary suffix must fit in 255."""
 UNSAFE = re.compile(r"""[/\\:*?<>"'|$`;&!\x00-\x1f\x7f-\x9f\u202a-\u202e\u2066-\u2069]""")
-"""What shells interpret, Windows refuses in a file name, or a terminal does not show."""
+"""Characters that shells interpret, Windows forbids in file names, or terminals do not show."""
 FORMERLY_UNSAFE = re.compile(r"[/\x00-\x1f]")
-"""What releases before 0.5.0 replaced, by which their files are found."""
+"""The characters that releases before 0.5.0 replaced in file names; used to find their files."""
 
 
 def clip_path(run: Path, index: int) -> Path:

@@ -51,7 +51,7 @@ class Prompts:
     encoder: TextEncoder
     texts: Sequence[str]
     negatives: Sequence[str] = ("",)
-    """What guidance leads away from."""
+    """The negative prompts, which guidance steers away from."""
 
     def of(self, index: int) -> str:
         """The prompt of sample ``index``."""
@@ -68,7 +68,8 @@ class Prompts:
     def conditioned(
         self, denoiser: Callable[..., Tensor], block: range, *, device: torch.device
     ) -> tuple[LabelledVelocity, Tensor, Tensor]:
-        """A denoiser whose labels index texts, and the labels (B,) of prompts and of negatives."""
+        """Return a denoiser that looks texts up by label, and the labels (B,) of the prompts and
+        of the negative prompts."""
         negatives = [self.negatives[i % len(self.negatives)] for i in block]
         text = self.encoder([*map(self.of, block), *negatives], device=device)
 
@@ -121,7 +122,7 @@ def training_prompts(run: Path, *, num: int, seed: int) -> list[str]:
 
 
 def _training_captions(run: Path) -> tuple[Callable[[int], str], Sequence[int]]:
-    """The caption of a clip by its number, and the numbers of the clips that were learned."""
+    """A function from clip index to caption, and the indices of the run's training clips."""
     if not is_run(run):
         raise ConfigError("it is an export")
     plain = read_config(run)
@@ -156,7 +157,7 @@ class Labels:
     given: Sequence[int] | None = None
     """The class of each sample, if they are fixed instead of drawn."""
     purpose: str = "label"
-    """Keeps the draws of different users of one seed apart."""
+    """A name mixed into the seed, so that different uses of one seed get independent draws."""
 
     @cached_property
     def is_uneven(self) -> bool:
@@ -197,7 +198,7 @@ class Generation:
     history_groups: Sequence[int] | None = None
     """The numbers of groups that the denoiser has learned to continue; None for any."""
     prompts: Prompts | None = None
-    """For a denoiser that was trained with text; without them it gets empty captions."""
+    """The prompts for a text-conditioned denoiser; with None, it gets empty captions."""
 
     def check_memory(self, batch: int, *, frames: int, remedy: str) -> None:
         """Raise ConfigError if the device cannot even hold two copies of a batch's pixels."""
@@ -291,7 +292,7 @@ class Generation:
         return z if known is None else torch.cat([known, z[:, :, known.shape[2] :]], dim=2)
 
     def _after_step(self, step: int, x: Tensor) -> None:
-        """For subclasses, which may change ``x`` in place."""
+        """A hook called after each solver step, in which a subclass may change ``x`` in place."""
 
     def _noise(self, index: int, window: int) -> Tensor:
         place = [window] if window else []

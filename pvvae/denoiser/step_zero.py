@@ -50,7 +50,7 @@ def untrained_denoiser(generator: Generator) -> Denoiser:
 def _fitted_again(
     denoiser: Denoiser, generator: Generator, plain: dict[str, Any]
 ) -> dict[str, Tensor]:
-    """The fitted start of a run; empty unless the cached latents that it learned are there."""
+    """Recompute a run's data-fitted initial weights; empty without its cached latents."""
     run, scale = Path(generator.name), generator.scale
     if not isinstance(plain.get("latents"), str):
         return {}

@@ -86,7 +86,7 @@ def _shown(line: Mapping[str, Any]) -> str:
 
 @dataclass(frozen=True, kw_only=True)
 class SampleFVDConfig:
-    """What is sampled at every evaluation."""
+    """Settings for generating and scoring samples at each validation."""
 
     num: Number = 0
     """Number of generated samples, and of real clips, that are scored at each validation; 0 turns
@@ -149,14 +149,14 @@ class SampleFVDConfig:
 
 @dataclass(frozen=True)
 class _Measured:
-    """What was measured of some clips. A list is empty if its measure is turned off."""
+    """The features and scores of a set of clips. A list is empty if its metric is turned off."""
 
     i3d: list[Tensor] = field(default_factory=list)
     """Features (n, 400)."""
     motion: list[Tensor] = field(default_factory=list)
     """Histograms of optical flow (1, 64)."""
     balls: list[dict[str, float]] = field(default_factory=list)
-    """Exact scores."""
+    """The exact scores of each bouncing-ball clip."""
     plugins: list[dict[str, Tensor]] = field(default_factory=list)
     """The rows of metric plugins."""
 
@@ -171,7 +171,7 @@ class _Measured:
         )
 
     def exact(self, prefix: str = "") -> dict[str, float]:
-        """The exact scores over all clips, under their names after ``prefix``."""
+        """The bouncing-ball scores over all clips, with ``prefix`` added to their names."""
         found = summarise_scores(self.balls, prefix=prefix)
         return {name: one.value for name, one in found.items() if one.value is not None}
 
@@ -187,20 +187,20 @@ class _Measured:
 
 @dataclass(frozen=True)
 class _RealBlock:
-    """What is kept of one block (batch) of real clips."""
+    """The measurements and conditioning inputs of one block (batch) of real clips."""
 
     problems: list[str]
     """The error message of each clip that could not be read."""
     real: _Measured = field(default_factory=_Measured)
-    """The measurements of the others."""
+    """The measurements of the readable clips."""
     recon: _Measured = field(default_factory=_Measured)
-    """Those of their reconstructions."""
+    """The measurements of the clips' VAE reconstructions."""
     given: Tensor | None = None
-    """Their first groups (N, c, k, h, w), normalised, where samples continue them."""
+    """The clips' normalised first groups (N, c, k, h, w), if samples continue them."""
     flow: Tensor | None = None
-    """Optical flow of the frames after those."""
+    """The optical flow of the real frames that follow the conditioning frames."""
     classes: tuple[str, ...] = ()
-    """Their classes; "" for none."""
+    """The clips' class names; "" for a clip without a class."""
     captions: tuple[str, ...] = ()
 
 
@@ -270,7 +270,7 @@ class SampleFVD:
         step: int,
         encoder: TextEncoder | None = None,
     ) -> dict[str, float]:
-        """``fvd`` of what ``denoiser`` generates, beside ``fvd_floor``; a collective call.
+        """Generate samples, and return their ``fvd`` and ``fvd_floor``; a collective call.
 
         With ``target`` also ``fvd_low`` and ``fvd_high``, and with ``known`` ``motion_explained``.
         ``motion`` adds ``motion_distance`` and its floor. Bouncing balls get their exact scores,
@@ -410,7 +410,7 @@ class SampleFVD:
         return shown, self._measured(clips, z, block), errors
 
     def _labels(self, indices: range, block: int) -> list[int]:
-        """A continued clip's own class, or none; otherwise classes in the shares of the data."""
+        """Labels for a block: a continued clip's own or null; else drawn by class frequency."""
         scale = self._latents
         if self._seen:
             learned = {scale.classes[label]: label for label in scale.learned}

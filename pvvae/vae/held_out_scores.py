@@ -116,7 +116,7 @@ def motion_sums(predicted: Tensor, x: Tensor, *, seen: int) -> dict[str, float]:
 
 
 def position_errors(vae: PredictiveVAE, x: Tensor, *, seed: int, number: int) -> dict[str, float]:
-    """How far the VAE's prediction and a frozen frame are from the ball of a clip (1, 3, T, H, W).
+    """The ball's position error in a clip (1, 3, T, H, W), for the prediction and a frozen frame.
 
     The VAE sees the fewest groups that hold five frames. The result is empty if no frame follows
     them. ``seed`` and the clip's ``number`` decide the noise of a Gaussian pad.
@@ -146,7 +146,7 @@ def with_motion_explained(means: Mapping[str, float]) -> dict[str, float]:
 
 
 def motion_line(values: Mapping[str, float], *, run: Path, step: int, withheld: int) -> str | None:
-    """What to tell the user about a validation that predicts ``withheld`` frames.
+    """The console message on predicted motion, for a validation that predicts ``withheld`` frames.
 
     Why there is no score is said only at step 0. Later steps read that step's score from ``run``.
     """

@@ -107,7 +107,7 @@ with the package to float32."""
 
 
 class _Convolution(nn.Conv2d):
-    """On a CPU, bf16 is summed in float32 and then rounded, as a GPU does it.
+    """A convolution that, on a CPU, accumulates bf16 in float32 and then rounds, as a GPU does.
 
     torch's own bf16 takes twelve times as long on processors without instructions for it.
     """
@@ -188,7 +188,7 @@ class Perceptual(nn.Module):
         return per_frame.mean(dim=1)
 
     def directions(self, x: Tensor, *, bf16: bool = False) -> list[Tensor]:
-        """Features of every frame at five depths, each (B F, channels, h, w) of length one."""
+        """Unit-normalised features of every frame at five layers, each (B F, channels, h, w)."""
         pixels = rearrange(x, "b c f h w -> (b f) c h w").float()
         pixels = self.network.scaling_layer(pixels)
         if bf16:
@@ -295,7 +295,7 @@ class AdaptiveWeight:
         return torch.stack(found)
 
     def ratio(self, gradients: Tensor) -> Tensor:
-        """Weight () from :meth:`gradients` (2, P) of a batch, or from their sum over its parts."""
+        """The scalar adaptive GAN weight, from a batch's (summed) :meth:`gradients` (2, P)."""
         reconstruction, adversarial = torch.linalg.vector_norm(gradients, dim=1)
         ratio: Tensor = reconstruction / (adversarial + self.EPSILON)
         return ratio.clamp(0.0, self._largest)

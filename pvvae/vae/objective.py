@@ -274,7 +274,7 @@ class MicroBatchOutput:
 
     @property
     def target(self) -> Tensor:
-        """What ``recon`` is compared with."""
+        """The reconstruction target: ``x``, after any transforms by the regularizers."""
         return self.x if self.transformed is None else self.transformed
 
 
@@ -395,7 +395,10 @@ class Objective:
     """
 
     def __init__(self, config: ObjectiveConfig, *, head: nn.Module, device: torch.device) -> None:
-        """``head`` is the backbone's last layer, unsharded. On "meta", LPIPS loads no weights."""
+        """Build the losses. ``head`` is the backbone's last layer, unsharded.
+
+        On the meta device, LPIPS loads no weights.
+        """
         self.config = config
         self.perceptual: Perceptual | None = None
         if config.weight_lpips:

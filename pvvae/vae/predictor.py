@@ -35,7 +35,7 @@ def prediction_facts(source: Path, *, seen: tuple[Path, ...] = ()) -> Prediction
 
 
 def boxed_facts(folder: Path) -> PredictionFacts | None:
-    """The facts that a bundled model's manifest gives; None if ``folder`` is not in a box."""
+    """Whether a bundled VAE can predict, from its manifest; None if ``folder`` is not bundled."""
     folder = folder.resolve()
     if not (folder.parent / MANIFEST).is_file():
         return None

@@ -31,7 +31,7 @@ BOTTLENECK = "bottleneck"
 def regularized(
     vae: PredictiveVAE, configs: Mapping[str, RegularizerConfig], *, seed: int
 ) -> PredictiveVAE:
-    """The network to train. It shares the parameters of ``vae``, under the same names."""
+    """Wrap ``vae`` with any regularizer and bottleneck losses, sharing its named parameters."""
     return RegularizedVAE(vae, configs, seed=seed) if configs or bottleneck_of(vae) else vae
 
 
@@ -50,7 +50,7 @@ def _reads_decoder(config: RegularizerConfig) -> TypeGuard[FeatureLossConfig]:
 
 
 class RegularizedVAE(PredictiveVAE):
-    """Acts as the plain VAE unless ``forward`` is given draws."""
+    """A VAE with regularizer and bottleneck losses, which apply only if ``forward`` gets draws."""
 
     def __init__(
         self, vae: PredictiveVAE, configs: Mapping[str, RegularizerConfig], *, seed: int

@@ -22,7 +22,7 @@ from pvvae.vae.teacher import load_teacher
 
 
 class DataFit:
-    """Fits on the main process and broadcasts the result. The methods are collective calls."""
+    """Fits initial weights and the PCA baseline on the main process; its methods are collective."""
 
     def __init__(self, backbone: Backbone, data: TrainingClips) -> None:
         self._backbone, self._data = backbone, data

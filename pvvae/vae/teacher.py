@@ -20,7 +20,7 @@ model will give it. LeanVAE weighs the two kinds equally too."""
 
 
 def teacher_network(teacher: str | PeerConfig) -> BackboneConfig | PeerConfig:
-    """The teacher's network without its weights."""
+    """The config of the teacher's architecture, without its weights."""
     with said_of("teacher"):
         return vae_config(Path(teacher))[0] if isinstance(teacher, str) else teacher.untrained()
 
@@ -51,7 +51,7 @@ def check_student(teacher: str | PeerConfig, student: BackboneConfig) -> None:
 
 
 def paired(teacher: str | PeerConfig, student: BackboneConfig) -> BackboneConfig:
-    """The student's decoder behind the teacher's encoder."""
+    """The config of a backbone that combines the teacher's encoder with the student's decoder."""
     check_student(teacher, student)
     plain = {"name": "paired", "latent_channels": student.latent_channels}
     halves = {"encoder": None, "peer": None, "decoder": codec.encode(student)}

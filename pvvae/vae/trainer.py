@@ -108,7 +108,7 @@ class DiscriminatorTrainer:
         self._anchors = last.moved(real=real, fake=fake, decay=self._objective.lecam_decay)
 
     def small_state(self) -> dict[str, Any]:
-        """What a checkpoint keeps besides the engine's state, by file name."""
+        """The state to checkpoint besides the engine's (LeCAM's averages), by file name."""
         return {} if self._anchors is None else {ANCHORS_FILE: asdict(self._anchors)}
 
     def load(self, folder: Path) -> None:

@@ -42,7 +42,7 @@ SHOWN = 4
 """Number of clips saved for the report: enough to judge by eye, and 40 MB at 256 x 256."""
 SEEN = ("original", "reconstruction")
 TESTED = ("mse", "psnr", "lpips", "pca_mse", "pca_psnr")
-"""Metrics that test clips get."""
+"""The metrics that are also logged for the test split."""
 
 
 @dataclass(frozen=True, kw_only=True)

@@ -44,7 +44,7 @@ class Call:
 
 
 def call_of(q: Tensor, k: Tensor, v: Tensor) -> Call:
-    """The call for queries, keys and values (B, heads, ., D)."""
+    """Describe an attention call on queries, keys and values (B, heads, ., D)."""
     learns = torch.is_grad_enabled() and (q.requires_grad or k.requires_grad or v.requires_grad)
     return Call.on(q.device, q.dtype, q.shape[-1], learns=learns)
 
@@ -123,7 +123,7 @@ def mark_of(name: str) -> Path:
 
 @constant
 def is_unverified(name: str) -> bool:
-    """Whether a package had its mark when this process first asked."""
+    """Whether a kernel was marked as unverified when this process first checked."""
     return _has_mark(name)
 
 
@@ -143,11 +143,11 @@ class PackedKernel(ABC):
 
     @abstractmethod
     def obstacle(self, call: Call) -> str | None:
-        """Why it cannot take a call, or None."""
+        """The reason why this kernel cannot run ``call``, or None if it can."""
 
     @abstractmethod
     def plain(self, q: Tensor, k: Tensor, v: Tensor) -> Tensor:
-        """Every query sees every key of its clip."""
+        """Compute unmasked attention, in which every query attends to all keys of its clip."""
 
     @abstractmethod
     def packed(
@@ -175,7 +175,7 @@ class PackedKernel(ABC):
         return rearrange(out, "b n heads d -> b heads n d")
 
     def _in_a_row(self, q: Tensor, k: Tensor, v: Tensor, mask: IntervalMask) -> Tensor:
-        """One call for the runs of all clips; keys that no query sees are left out."""
+        """Compute attention for all clips in one packed call, omitting keys that no query sees."""
         k, v = (
             torch.cat([part.flatten(0, 1)[run.begin : run.end] for run in mask.runs])
             for part in (k, v)
@@ -184,7 +184,7 @@ class PackedKernel(ABC):
         return self.packed(q.flatten(0, 1), k, v, queries=mask.queries, keys=seen).view(q.shape)
 
     def _by_run(self, q: Tensor, k: Tensor, v: Tensor, mask: IntervalMask) -> Tensor:
-        """One call for each run, since packing would have to copy the keys that runs share."""
+        """Call the kernel once per mask interval, since packing would copy the shared keys."""
         parts = []
         asking = torch.split(q, mask.queries, dim=1)
         for part, (_, begin, end) in zip(asking, mask.runs, strict=True):
@@ -203,10 +203,10 @@ class FlashKernel(PackedKernel):
 
     module: str
     install: str
-    """What a user installs."""
+    """The name of the package to install."""
 
     forward_on: tuple[int, ...]
-    """Major compute capabilities."""
+    """The major GPU compute capabilities that support the forward pass."""
 
     backward_on: tuple[int, ...]
     largest_head: int
@@ -297,7 +297,7 @@ FLASH4 = FlashKernel(
 
 
 def _determinism() -> dict[str, bool]:
-    """These packages do not read torch's switch themselves."""
+    """Keyword arguments that pass on torch's deterministic mode, which flash-attn does not read."""
     return {"deterministic": True} if torch.are_deterministic_algorithms_enabled() else {}
 
 
@@ -308,7 +308,7 @@ def _output(result: Any) -> Tensor:
 
 
 def _ends(lengths: list[int], like: Tensor) -> Tensor:
-    """Where packed sequences begin and end, as these kernels want it: (sequences + 1,) int32."""
+    """The cumulative sequence lengths (``cu_seqlens``) for flash-attn: (sequences + 1,) int32."""
     return torch.tensor([0, *lengths]).cumsum(0).to(like.device, torch.int32, non_blocking=True)
 
 
@@ -369,7 +369,7 @@ CACHED_MASKS = 64
 """The number of block masks that are cached. Ours: more than buckets x observed groups."""
 
 RECOMPILE_LIMIT = 1024
-"""Shapes that may be compiled. Beyond torch's own limit of 8, flex would write every logit."""
+"""The most shapes to compile. Past torch's default of 8, flex attention would store all logits."""
 
 
 class FlexKernel:
@@ -380,7 +380,7 @@ class FlexKernel:
     """
 
     def obstacle(self, call: Call) -> str | None:
-        """Why it cannot take a call, or None."""
+        """The reason why this kernel cannot run ``call``, or None if it can."""
         if call.learns and call.device != "cuda":
             return f"has no gradients on this device ({call.device})"
         if call.device == "cuda" and call.head_dim < SMALLEST_HEAD:
@@ -399,7 +399,7 @@ class FlexKernel:
 
 @lru_cache(maxsize=CACHED_MASKS)
 def block_mask(mask: IntervalMask | PrefixMask, queries: int, device: torch.device) -> BlockMask:
-    """Each query's interval of keys, and the blocks in which it lies; once for all layers."""
+    """Convert a mask to flex attention's ``BlockMask``, which is cached for all layers."""
     begin, end = mask.bounds(queries) if isinstance(mask, PrefixMask) else mask.bounds(device)
 
     def sees(clip: Tensor, head: Tensor, query: Tensor, key: Tensor) -> Tensor:
@@ -469,7 +469,7 @@ def _wide(x: Tensor) -> Tensor:
 # --- Batches too large for one kernel launch
 
 SEQUENCES = 65_535
-"""Flash kernels put the batch on an axis of the CUDA grid that ends here."""
+"""The most sequences per call: the size limit of the CUDA grid axis that flash kernels use."""
 MAX_ELEMENTS = 2**31 - 1
 """Largest scratch buffer that 32-bit indices reach."""
 TILE_TOKENS, TILE_CHANNELS = 128, 32
@@ -515,10 +515,10 @@ class Kernel(Protocol):
     """An implementation of attention for q (B, heads, N, D) and k, v (B, heads, M, D)."""
 
     def obstacle(self, call: Call) -> str | None:
-        """Why it cannot take a call, or None."""
+        """The reason why this kernel cannot run ``call``, or None if it can."""
 
     def __call__(self, q: Tensor, k: Tensor, v: Tensor, mask: Mask) -> Tensor:
-        """The mixed values (B, heads, N, D)."""
+        """Compute the attention output (B, heads, N, D)."""
 
 
 WITH_MASKS = [
@@ -526,23 +526,25 @@ WITH_MASKS = [
     SDPBackend.EFFICIENT_ATTENTION,
     SDPBackend.MATH,
 ]
-"""All but cuDNN's, whose gradients can be NaN on Hopper where it is given a mask (pytorch#196678):
+"""The SDPA backends for masked attention.
+
+They exclude cuDNN, whose gradients can be NaN on Hopper where it is given a mask (pytorch#196678):
 for 64, 192, 320 and so on keys, if all scores of a query are far below zero. NVIDIA's report
 (cudnn-frontend#628) names no mask, so those key counts avoid it without a mask too."""
 
 
 class TorchKernel:
-    """The reference for the others, and always there: ``scaled_dot_product_attention`` of torch.
+    """torch's ``scaled_dot_product_attention``: the reference kernel, which is always available.
 
     On a GPU it takes flash attention, cuDNN or torch's own.
     """
 
     def obstacle(self, call: Call) -> str | None:
-        """None: it takes everything."""
+        """Return None, since this kernel supports every call."""
         return None
 
     def __call__(self, q: Tensor, k: Tensor, v: Tensor, mask: Mask) -> Tensor:
-        """An interval mask becomes one unmasked call per run, so no hidden logit is computed."""
+        """Compute attention. Interval masks run as unmasked calls, which skip masked logits."""
         if isinstance(mask, PrefixMask):
             with sdpa_kernel(WITH_MASKS):
                 return F.scaled_dot_product_attention(q, k, v, attn_mask=mask.dense)
@@ -569,11 +571,12 @@ CUDNN_ON = (9, 10)
 """Major compute capabilities on which sdpa takes cuDNN's kernel, if cuDNN is newer than 9.15."""
 
 CUDNN_FIRST: tuple[Backend, ...] = ("flash-attn-3", "flash-attn-4", "sdpa")
-"""What "auto" tries there. cuDNN's takes half of version 2's time on H100 (pytorch#142132)."""
+"""The order of "auto" on ``CUDNN_ON`` GPUs. On H100, cuDNN takes half the time of flash-attn 2
+(pytorch#142132)."""
 
 
 def choose(backend: Backend, call: Call, mask: Mask = None) -> tuple[Backend, str]:
-    """Name of the kernel for a call, and what kept the faster ones from it.
+    """Choose the kernel for a call; return its name and why faster kernels were ruled out.
 
     Meta tensors, which stand for any device, go to torch whatever was asked for: a plan is made
     without the GPU.
@@ -642,7 +645,7 @@ def _obstacle(name: Backend, call: Call) -> str | None:
 
 
 def _order(call: Call, mask: Mask) -> tuple[Backend, ...]:
-    """What "auto" tries for a call."""
+    """The kernels that the "auto" backend tries for a call, in order of preference."""
     order = _by_speed(call, mask)
     if not torch.compiler.is_compiling():
         return order

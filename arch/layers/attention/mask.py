@@ -20,17 +20,17 @@ class Interval(NamedTuple):
 
 @dataclass(frozen=True)
 class IntervalMask:
-    """Runs of queries, one after the other, the same in every clip of the batch."""
+    """A mask, shared by the batch, in which each run of consecutive queries sees one key range."""
 
     runs: tuple[Interval, ...]
     keys: int
-    """All keys, seen or not."""
+    """The total number of keys, including masked ones."""
 
     @classmethod
     def block_causal(
         cls, groups: int, *, size: int, window: int | None, before: int = 0
     ) -> "IntervalMask":
-        """The last ``groups`` groups of ``size`` tokens, each seeing itself and what came before.
+        """Build a mask in which each group of tokens attends to itself and to earlier groups.
 
         Args:
             groups: the number of groups that have queries.
@@ -45,7 +45,7 @@ class IntervalMask:
 
     @classmethod
     def packed(cls, clips: Iterable["IntervalMask"]) -> "IntervalMask":
-        """Clips one after the other that do not see each other."""
+        """Join the masks of clips packed into one sequence, so that no clip attends to another."""
         runs, keys = [], 0
         for clip in clips:
             runs += [Interval(n, keys + begin, keys + end) for n, begin, end in clip.runs]
@@ -68,7 +68,7 @@ class IntervalMask:
         return list(accumulate(self.queries[:-1], initial=0))
 
     def bounds(self, device: torch.device) -> tuple[Tensor, Tensor]:
-        """First key that each query sees and the first beyond them, both (1, queries)."""
+        """The start and exclusive end of each query's range of keys, both (1, queries)."""
         runs = torch.tensor(self.runs, device=device)
         # Giving the output's size avoids a synchronization with the device.
         each = runs.repeat_interleave(runs[:, 0], dim=0, output_size=sum(self.queries))
@@ -93,16 +93,16 @@ class PrefixMask:
 
     @property
     def keys(self) -> int:
-        """All keys of a clip."""
+        """The number of keys per clip, including masked ones."""
         return self.dense.shape[-1]
 
     def bounds(self, queries: int) -> tuple[Tensor, Tensor]:
-        """First key that each query sees and the first beyond them, both (B, queries)."""
+        """The start and exclusive end of each query's range of keys, both (B, queries)."""
         end = self.seen[:, None].expand(-1, queries)
         return torch.zeros_like(end), end
 
     def in_a_row(self, queries: int) -> IntervalMask:
-        """This mask for clips laid one after the other, each with ``queries`` queries."""
+        """Convert to a mask for clips packed into one sequence, each with ``queries`` queries."""
         return IntervalMask.packed(
             IntervalMask((Interval(queries, 0, seen),), self.keys) for seen in self._counts
         )
@@ -115,4 +115,4 @@ class PrefixMask:
 
 
 Mask = IntervalMask | PrefixMask | None
-"""None: every query sees every key."""
+"""An attention mask; None means that every query attends to every key."""

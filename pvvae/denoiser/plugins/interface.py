@@ -30,7 +30,7 @@ class Prediction:
     """The clean latents."""
     noise: Tensor
     time: Tensor
-    """(B, 1, 1, 1, 1)."""
+    """The flow time of each clip, (B, 1, 1, 1, 1)."""
     generated: Tensor
     """(B, 1, t, 1, 1): 1 for the groups that the denoiser generates, 0 for the given ones."""
     pixels: Tensor | None = None
@@ -93,7 +93,7 @@ class DenoiserPluginConfig:
 @family_in("pvvae.denoiser.plugins")
 @dataclass(frozen=True, kw_only=True)
 class LossTermConfig(DenoiserPluginConfig, ABC):
-    """The family of ``loss.terms``."""
+    """Base class of the denoiser losses that ``loss.terms`` can select."""
 
     needs_pixels: ClassVar[bool] = False
     """Whether it reads ``Prediction.pixels``, which stored latents cannot give."""
@@ -117,7 +117,7 @@ class FeatureTermConfig(OnFeatures, LossTermConfig):
 @family_in("pvvae.denoiser.plugins")
 @dataclass(frozen=True, kw_only=True)
 class SolverConfig(DenoiserPluginConfig, ABC):
-    """The family of ``sampler.method``."""
+    """Base class of the solvers that ``sampler.method`` can select."""
 
     evaluations: ClassVar[int] = 1
     """Evaluations of the denoiser in each step, which plans count."""

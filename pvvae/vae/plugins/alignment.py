@@ -83,7 +83,7 @@ class Alignment(Regularizer):
 
 
 class DecoderAlignment(nn.Module):
-    """The cosine distance at every cell, also at those that the decoder must predict."""
+    """Cosine distance between decoder and pretrained features at all cells, even predicted ones."""
 
     def __init__(self, config: AlignmentConfig, width: int) -> None:
         super().__init__()

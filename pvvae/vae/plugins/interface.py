@@ -49,11 +49,11 @@ class Draws(NamedTuple):
 
     @classmethod
     def of(cls, seed: int, clips: int, *, first: int = 0) -> "Draws":
-        """For a step that consists of one batch."""
+        """Create the draws for a step that consists of a single batch of ``clips`` clips."""
         return cls(seed, tuple(range(first, first + clips)), first, first)
 
     def named(self, name: str) -> "Draws":
-        """An independent stream."""
+        """Derive an independent stream of random numbers, identified by ``name``."""
         return self._replace(name=f"{self.name}/{name}" if self.name else name)
 
     def per_clip(self) -> list[torch.Generator]:
@@ -65,7 +65,7 @@ class Draws(NamedTuple):
         return seeding.torch_generator(self.seed, self.name, "step", self.step_position)
 
     def uniform(self, *shape: int, device: torch.device | None = None) -> Tensor:
-        """(B, *shape) in [0, 1), on the CPU by default."""
+        """Draw uniform random numbers (B, *shape) in [0, 1), on the CPU by default."""
         values = torch.stack([torch.rand(shape, generator=g) for g in self.per_clip()])
         return to_device(values, device or values.device)
 
@@ -94,7 +94,7 @@ class Encoded(NamedTuple):
 
 
 class DecoderInput(NamedTuple):
-    """What is decoded, and what the result is compared with. The sizes must stay consistent."""
+    """The latents to decode and their target pixels, whose sizes must stay consistent."""
 
     z: Tensor
     """Padded latents (B, c, t, h, w)."""
@@ -107,7 +107,7 @@ class DecoderInput(NamedTuple):
 
 
 class Decoded(NamedTuple):
-    """What a loss on the decoder's hidden features gets beside them."""
+    """The additional inputs of a loss on the decoder's hidden features."""
 
     pixels: Tensor
     """The clean clips (B, 3, T, H, W) that the decoder should give, with their withheld frames."""
@@ -121,13 +121,13 @@ class Decoded(NamedTuple):
 
 
 class Regularizer(nn.Module):
-    """Override :meth:`transform`, :meth:`loss` or both. Parameters are trained with the VAE."""
+    """A latent :meth:`transform`, :meth:`loss` or both, with parameters trained with the VAE."""
 
     outside: tuple[nn.Module, ...] = ()
     """Frozen networks that it uses, which plans count, and engines and checkpoints leave out."""
 
     def transform(self, inputs: DecoderInput, draws: Draws) -> DecoderInput:
-        """Change what is decoded in training steps."""
+        """Transform the decoder's latents or their target pixels during training."""
         return inputs
 
     def loss(self, encoded: Encoded, draws: Draws) -> Tensor | None:
@@ -156,7 +156,7 @@ class PluginConfig:
 @family_in("pvvae.vae.plugins")
 @dataclass(frozen=True, kw_only=True)
 class RegularizerConfig(PluginConfig, ABC):
-    """The family of ``objective.regularizers``."""
+    """Base class of the configs that ``objective.regularizers`` can select."""
 
     @abstractmethod
     def build(self, latents: LatentFacts) -> Regularizer:
@@ -181,7 +181,7 @@ class LatentLossConfig(RegularizerConfig):
 
 @dataclass(frozen=True, kw_only=True)
 class OnFeatures(ABC):
-    """What the losses on hidden features of the decoder and of the denoiser share."""
+    """Base of the configs of losses on hidden features, of either the decoder or the denoiser."""
 
     block: Annotated[int, ranges.Range(0, 1_000)] | None = field(
         default=None, metadata={"omit_default": True}
@@ -218,7 +218,7 @@ class FeatureLossConfig(OnFeatures, LatentLossConfig):
 @family_in("pvvae.vae.plugins")
 @dataclass(frozen=True, kw_only=True)
 class PixelLossConfig(PluginConfig, ABC):
-    """The family of ``objective.pixel_losses``."""
+    """Base class of the configs that ``objective.pixel_losses`` can select."""
 
     weight: ranges.Weight
     """Factor on this loss."""
@@ -229,7 +229,7 @@ class PixelLossConfig(PluginConfig, ABC):
 
 
 def mean_over_clips(loss: Tensor | None, clips: int, *, where: str) -> Tensor:
-    """The mean () of a plugin's loss.
+    """Average a plugin's per-clip loss (B,) to a scalar.
 
     Raises:
         ConfigError: unless it has one value for each clip.

@@ -21,7 +21,7 @@ TRIALS = 200
 @family_in("pvvae.vae.plugins")
 @dataclass(frozen=True, kw_only=True)
 class MaskingConfig(PluginConfig, ABC):
-    """The family of ``objective.masking``."""
+    """Base class of the masking strategies that ``objective.masking`` can select."""
 
     @abstractmethod
     def draw(self, grid: Grid, draws: Draws) -> LatentMask:

@@ -83,7 +83,7 @@ class LocalCorrelationConfig(LatentLossConfig):
 
 
 class LocalCorrelation(Regularizer):
-    """Channels are standardised per clip, so that the loss does not depend on the batching."""
+    """SSVAE's local correlation loss, standardised per clip so that batching has no effect."""
 
     def __init__(self, config: LocalCorrelationConfig) -> None:
         super().__init__()
