@@ -26,7 +26,7 @@ from pvvae.packages import HOME
 # --- Shipped configs
 
 PACKAGED = HOME.resolve() / "launchers" / "configs"
-"""Where setup.py puts them: a top-level ``configs`` in site-packages is another project's."""
+"""Where setup.py installs the configs, since ``site-packages/configs`` is another project's."""
 SHIPPED_CONFIGS = PACKAGED if PACKAGED.is_dir() else HOME.resolve() / "configs"
 
 

@@ -15,7 +15,7 @@ OPTIMIZERS = ("optimizer", "discriminator_optimizer")
 
 
 def merge(base: Mapping[str, Any], top: Mapping[str, Any]) -> dict[str, Any]:
-    """``top`` over ``base``, recursively; neither is changed."""
+    """Merge two configs recursively into a new one, in which the values of ``top`` win."""
     merged = dict(base)
     for key, value in top.items():
         below = merged.get(key)
@@ -69,7 +69,7 @@ def write_override(path: str, value: Any) -> str:
 
 
 def dotted(nested: Mapping[str, Any], prefix: str = "") -> dict[str, Any]:
-    """Nested mappings as values by ``key.path``."""
+    """Flatten nested mappings into one, whose keys are dotted paths such as ``key.path``."""
     flat: dict[str, Any] = {}
     for key, value in nested.items():
         if isinstance(value, Mapping) and value:

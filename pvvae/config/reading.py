@@ -24,8 +24,8 @@ from pvvae.errors import ConfigError, quoted, shown
 # --- A restricted YAML loader
 
 MOST_NODES = 50_000
-"""Values in a YAML file, each as often as aliases repeat it. Ours: a hundred times those of
-the largest file that is shipped."""
+"""The most values in a YAML file once its aliases are expanded. Ours: a hundred times as many as
+the largest shipped file has."""
 DEEPEST = 40
 """The most levels of nesting. Ours: six are used, and Python can recurse some hundred deep."""
 INT_LIMIT = 2**63
@@ -73,7 +73,7 @@ class _Bounded(Composer):
 
 
 class PlainLoader(_Bounded, Events):  # type: ignore[misc]
-    """Constructs core types alone.
+    """A YAML loader that builds only mappings, lists, strings, numbers, booleans and null.
 
     Dates stay the texts that they are: no key of a config is a date, and run names look like some.
     So do 24:00:00 and 4090:1, which YAML 1.1 reads in base 60.
@@ -148,7 +148,7 @@ PlainLoader.yaml_implicit_resolvers = {
 # --- Reading files
 
 MOST_YAML = 2**18
-"""Bytes of a YAML file. Ours: a hundred times the largest that is shipped, read in a second."""
+"""The size limit of a YAML file in bytes. Ours: 100 times our largest, and read in a second."""
 PASTED = {
     r" *\t": "it is indented with a tab; use spaces",
     r"[^#'\"]*\xa0": "it has a no-break space; type an ordinary space there",
@@ -194,7 +194,7 @@ def expected_form(path: Path | str, *others: type[Exception]) -> Iterator[None]:
 
 
 def read_text(path: Path) -> str:
-    """A text file.
+    """Read a UTF-8 text file.
 
     Raises:
         ConfigError: if it cannot be opened, or is no UTF-8.
@@ -211,7 +211,7 @@ def read_text(path: Path) -> str:
 
 
 def read_json(path: Path) -> Any:
-    """A JSON file; NaN and infinities are numbers, as Python writes them.
+    """Read a JSON file. NaN and infinities are accepted as Python writes them.
 
     Raises:
         ConfigError: if it cannot be opened, or is no JSON.
@@ -220,7 +220,7 @@ def read_json(path: Path) -> Any:
 
 
 def parse_json(text: str | bytes, where: str) -> Any:
-    """A JSON text, from the file ``where``.
+    """Parse JSON text. ``where`` names its source in error messages.
 
     Raises:
         ConfigError: if it is no JSON, nested too deeply, or has whole numbers beyond 64 bits.
@@ -234,7 +234,7 @@ def parse_json(text: str | bytes, where: str) -> Any:
 
 
 def read_object(path: Path) -> dict[str, Any]:
-    """A JSON file that holds a mapping.
+    """Read a JSON file that must hold a mapping.
 
     Raises:
         ConfigError: as :func:`read_json`, and for any other value.
@@ -246,7 +246,7 @@ def read_object(path: Path) -> dict[str, Any]:
 
 
 def read_yaml_text(path: Path) -> Any:
-    """A YAML file: mappings, lists, texts, numbers, true, false and null.
+    """Read a YAML file of mappings, lists, strings, numbers, booleans and null.
 
     Raises:
         ConfigError: as :func:`read_text` and :func:`parse_yaml`; the latter with the line.
@@ -255,7 +255,7 @@ def read_yaml_text(path: Path) -> Any:
 
 
 def read_config_file(path: Path) -> dict[str, Any]:
-    """A YAML file that holds a mapping with string keys.
+    """Read a YAML file that must hold a mapping with string keys.
 
     Raises:
         ConfigError: if there is no such file, or as :func:`read_yaml_text`, or for anything else.
@@ -273,10 +273,10 @@ def read_config_file(path: Path) -> dict[str, Any]:
 
 
 def list_of_texts(value: Any, where: str) -> list[str]:
-    """A list of file names, checked.
+    """Check that ``value`` is a list of file names, and return it.
 
     Raises:
-        ConfigError: if it is none.
+        ConfigError: if it is not.
     """
     if not isinstance(value, list) or not all(isinstance(item, str) for item in value):
         raise ConfigError(f"{where}: must be a list of files, got {quoted(value)}")
@@ -286,7 +286,7 @@ def list_of_texts(value: Any, where: str) -> list[str]:
 
 
 def parse_yaml(text: str, where: str) -> Any:
-    """A YAML text, from the file ``where``.
+    """Parse YAML text. ``where`` names its source in error messages.
 
     Raises:
         ConfigError: if it is no YAML, too long, nested too deeply, repeats itself too often or
@@ -311,7 +311,7 @@ def parse_yaml(text: str, where: str) -> Any:
 
 
 def _refuse_pasted(text: str, where: str, *, until: int) -> None:
-    """Name what pasting or an editor left in invalid YAML, up to the line at which it failed."""
+    """Raise an error for a tab indent, no-break space or Markdown fence up to line ``until``."""
     for number, line in enumerate(text.removeprefix("\ufeff").split("\n")[: until + 1], 1):
         for pattern, problem in PASTED.items():
             if re.match(pattern, line):
@@ -320,7 +320,7 @@ def _refuse_pasted(text: str, where: str, *, until: int) -> None:
 
 @lru_cache(maxsize=256)
 def _parsed(text: str) -> Any:
-    """A study reads the same few files for each of its runs. Callers must copy the result."""
+    """Parse YAML with a cache, since a study rereads a few files. Callers must copy the result."""
     return yaml.load(text, Loader=PlainLoader)
 
 

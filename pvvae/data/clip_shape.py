@@ -15,7 +15,7 @@ def latent_grid(
 
     Args:
         backbone: may be on the meta device.
-        clip: its frames, height and width.
+        clip: the clips' frames, height and width.
         where: the prefix of error messages; by default, the config key that is at fault.
 
     Raises:
@@ -50,7 +50,7 @@ class ClipRate:
     that are too short, or have a lower frame rate, are left out."""
 
     def check_rate(self) -> None:
-        """Refuse two rates at once."""
+        """Raise a ConfigError if both ``fps`` and ``frame_stride`` are set."""
         if self.fps is not None and self.frame_stride != 1:
             raise ConfigError("fps: takes frames by their times; leave out frame_stride")
 
@@ -64,7 +64,7 @@ class ClipShape(FrameSize):
 
     @property
     def size(self) -> str:
-        """``TxHxW``, as results have it."""
+        """The clip shape as the string ``TxHxW``, which results use."""
         return f"{self.frames}x{self.height}x{self.width}"
 
     def grid(self, backbone: Backbone, *, where: str = "") -> tuple[int, int, int]:

@@ -185,7 +185,7 @@ class ClipBatch:
     """(B,) int64, if the samples have classes."""
     keys: tuple[str, ...]
     draw: MicroBatchDraw
-    """What was drawn for the micro-batch."""
+    """The micro-batch's bucket and positions, as drawn by the schedule."""
     captions: tuple[str, ...] = ()
 
 

@@ -5,9 +5,9 @@ MAC_FOLDER = "__MACOSX"
 
 
 def is_hidden(name: str) -> bool:
-    """Whether a path, relative to the folder or archive in question, is none of its data.
+    """Whether a path, relative to its folder or archive, is hidden and so not part of the data.
 
-    Hidden are names with a leading dot, in any of its parts: macOS leaves ``._x.mp4``, of a few
+    A path is hidden if any of its parts begins with a dot: macOS leaves ``._x.mp4``, of a few
     bytes, beside ``x.mp4`` on foreign disks and in archives, and ``.DS_Store`` in folders.
     """
     parts = (part for part in name.split("/") if part not in (".", ".."))
@@ -15,7 +15,7 @@ def is_hidden(name: str) -> bool:
 
 
 def printable(name: str) -> str:
-    r"""A name as text that every file and terminal takes: bytes that are no UTF-8 as ``\xe9``.
+    r"""Make a file name safe to print, by escaping bytes that are not UTF-8, as in ``\xe9``.
 
     Python keeps such bytes as lone surrogates, which cannot be encoded again.
     """

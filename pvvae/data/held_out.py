@@ -36,7 +36,7 @@ class FixedClips(ABC):
     """Clips 0 .. N - 1 of one shape, whose pixels are the same every time they are read."""
 
     shape: tuple[int, int, int, int]
-    """(T, H, W, 3), of each."""
+    """The shape (T, H, W, 3) of every clip."""
 
     @abstractmethod
     def __len__(self) -> int:
@@ -66,7 +66,7 @@ class FixedClips(ABC):
 
 
 class HeldOutClips(FixedClips):
-    """Windows of samples, centre-cropped."""
+    """Evaluation clips: fixed time windows of stored samples, centre-cropped."""
 
     def __init__(
         self,
@@ -104,7 +104,7 @@ class HeldOutClips(FixedClips):
         self._chosen, self._windows = self._chosen[order], self._windows[order]
 
     def keep_first(self, count: int) -> None:
-        """Leave out all later clips."""
+        """Keep only the first ``count`` clips."""
         self._chosen, self._windows = self._chosen[:count], self._windows[:count]
 
     def frames(self, i: int) -> Frames:
@@ -123,7 +123,7 @@ class HeldOutClips(FixedClips):
         return crop(clip)
 
     def sample(self, i: int) -> Sample:
-        """What the index knows about clip ``i``."""
+        """The index entry of the sample that clip ``i`` comes from."""
         return self.index.sample(int(self._chosen[i]))
 
     def name(self, i: int) -> str:
@@ -236,7 +236,7 @@ def held_out_clips(
 
 
 def say_left_out(problems: Sequence[str], *, of: int) -> None:
-    """Name clips that could not be read and are no part of what is measured.
+    """Report the unreadable clips that are left out of an evaluation.
 
     Args:
         problems: the reason for each unreadable clip.
@@ -256,7 +256,7 @@ def say_left_out(problems: Sequence[str], *, of: int) -> None:
 def _spread(
     sources: NDArray[np.int64], limit: int | None, *, seed: int | None
 ) -> NDArray[np.int64]:
-    """``limit`` indices in order: one clip of evenly spaced videos before any second clip."""
+    """Pick ``limit`` sorted clip indices from evenly spaced videos, one each before any second."""
     count = len(sources)
     if limit is None or limit >= count:
         return np.arange(count)

@@ -38,7 +38,7 @@ def idle_line(processes: int, *, enough: int) -> str:
 
 
 def say_idle(schedule: Schedule, *, sp_size: int) -> None:
-    """One line, if fewer processes would be as fast."""
+    """Print a warning if fewer processes would train just as fast."""
     if distributed.is_main():
         processes = distributed.world_size()
         enough = enough_sp_groups(schedule, processes // sp_size) * sp_size

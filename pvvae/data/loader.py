@@ -104,7 +104,7 @@ class Readers(Generic[T]):
         self._send()
 
     def take(self, task: int) -> T:
-        """What ``read`` returned for a task that was asked for; waits for it.
+        """Wait for a queued task, and return the result of ``read`` for it.
 
         Raises:
             ConfigError: if ``read`` raised one.
@@ -200,7 +200,7 @@ class Readers(Generic[T]):
             self._say_slow(int(self._board[slowest, 0]) - 1, waits[slowest])
 
     def _hear(self) -> bool:
-        """Take an answer; False if there is none, since all processes have ended."""
+        """Receive and store one result. Returns False if all workers have exited instead."""
         data = self._answers.recv(MESSAGE)
         if data:
             task, found = pickle.loads(data)
@@ -246,7 +246,7 @@ NOTHING = -1
 OWN = Patience(ended=1800.0)
 """The timeouts without workers. Ours: another process waits as long in a collective call."""
 CHECKS = 4
-"""Checks within the time after which a sample is named. Ours: it is at most 5 seconds late."""
+"""The number of watchdog checks per warning timeout. Ours: a warning is at most 5 seconds late."""
 
 
 class OwnReads:
@@ -263,7 +263,7 @@ class OwnReads:
         clock: Callable[[], float] = time.monotonic,
         leave: Callable[[int], None] = os._exit,
     ) -> None:
-        """Watch within :meth:`watched`.
+        """Set up the watchdog, which runs only inside :meth:`watched`.
 
         Args:
             name: returns a sample's name, for messages.
@@ -276,7 +276,7 @@ class OwnReads:
         self._looks = 0
 
     def note(self, sample: int) -> None:
-        """``sample`` is read from now on, or ``NOTHING``."""
+        """Record that reading ``sample`` starts now; ``NOTHING`` means that reading has ended."""
         self._now = (sample, self._clock())
 
     def check(self) -> None:
@@ -382,7 +382,7 @@ class ClipReader:
             note: is told each sample before it is read.
 
         Raises:
-            ConfigError: if ``SUBSTITUTES`` others cannot be used either; about ``sample``.
+            ConfigError: the error of ``sample``, if all ``SUBSTITUTES`` others fail too.
         """
         unusable: list[tuple[int, str]] = []
         for other in chain([sample], self._substitutes(sample, position, bucket)):

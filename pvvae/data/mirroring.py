@@ -13,7 +13,7 @@ SIDED = re.compile(
     r"|(?:в|на|с)(?:лев|прав)[оа]\b",
     re.IGNORECASE,
 )
-"""Words that a mirror makes wrong. Other senses of them only cost a clip its mirror image."""
+"""Direction words that a horizontal flip makes wrong. A false match only prevents a flip."""
 WORD_GAP = re.compile(r"[_\d-]|(?<=[a-z])(?=[A-Z])")
 
 

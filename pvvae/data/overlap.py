@@ -28,7 +28,7 @@ PREFIX = 12
 
 
 def say_if_validated_on_training(config: Any) -> None:
-    """Say so if the held-out clips of a stage's config are among its training clips."""
+    """Warn if the held-out clips of a stage's config are among its training clips."""
     named = data_named(codec.encode(config))
     for key, clips in named.items():
         if key.endswith("held_out"):
@@ -36,7 +36,7 @@ def say_if_validated_on_training(config: Any) -> None:
 
 
 def say_if_trained_on(clips: str, *, key: str, models: Sequence[object]) -> None:
-    """Say so if one of ``models``, or a run that it began from, was trained on ``clips``."""
+    """Warn if one of ``models``, or a run that it began from, was trained on ``clips``."""
     for model in dict.fromkeys(one for one in models if isinstance(one, str)):
         with suppress(ConfigError):  # whoever opens the model says what is wrong with it
             shards = list(_trained_on(run_of(Path(model)), seen=()))
@@ -94,7 +94,7 @@ def _overlap(clips: str, shards: str) -> str:
 
 
 def _packed_videos(folder: Path, trained: Mapping[str, NDArray[Any]]) -> int:
-    """Files below ``folder`` that were packed as ``trained``; only those of its names are read."""
+    """Count the videos in ``folder`` that are in ``trained``; only matching names are read."""
     names = {name.rpartition(b"/")[2] for name in np.unique(trained["source"]).tolist()}
     files = [p for p in folder.rglob("*") if p.name.encode(errors="replace") in names]
     keys = np.array([digest_of_ends(_parts(p), name=p.name) for p in files], f"S{PREFIX}")

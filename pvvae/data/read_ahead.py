@@ -84,7 +84,7 @@ def _attempt(find: Callable[[], T]) -> T | ConfigError:
 def read_ahead(
     clips: FixedClips, order: Sequence[int], *, workers: int, patience: Patience = SOME
 ) -> Generator[HeldOutClip | ConfigError, None, None]:
-    """The clips of these numbers, one by one; closing the iterator ends the processes that read.
+    """Yield the clips numbered in ``order``, prefetched. Closing the iterator ends the workers.
 
     A clip that cannot be read yields its error instead.
     """

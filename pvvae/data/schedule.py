@@ -26,8 +26,8 @@ from pvvae.errors import ConfigError
 # --- Permutations in constant memory
 
 FEISTEL_ROUNDS = 6
-"""Ours: four make a Feistel network a random permutation if its rounds are random functions (Luby
-and Rackoff, 1988); two more for rounds that are only good hashes."""
+"""The number of Feistel rounds. Ours: four give a random permutation if each is a random function
+(Luby and Rackoff, 1988); we add two because ours are only good hashes."""
 SCALAR_LIMIT = 16
 """Up to this many numbers, plain Python is faster than numpy. Ours, measured."""
 _WORD = 2**64 - 1
@@ -258,7 +258,7 @@ class MicroBatchDraw:
 
 
 class Schedule:
-    """The draws of a whole run; lengthening the run changes none of them."""
+    """The bucket and samples of every micro-batch of a run; a longer run begins with the same."""
 
     def __init__(
         self,
@@ -343,11 +343,11 @@ class Schedule:
 
     @property
     def drawn(self) -> int:
-        """Samples of all steps together."""
+        """The number of samples drawn in the whole run."""
         return int(self._before[-1])
 
     def drawn_in(self, steps: int) -> int:
-        """Samples of the first ``steps`` steps."""
+        """The number of samples drawn in the first ``steps`` steps."""
         return int(self._before[steps])
 
     def tokens_in(self, steps: int, tokens: Sequence[int]) -> int:
@@ -386,7 +386,7 @@ class Schedule:
         return _piece(piece, self.num_samples, seed=self.seed, epoch=epoch)
 
     def _choose(self, image_ratio: float) -> NDArray[np.uint8]:
-        """(steps, micro-batches) indices of buckets."""
+        """Draw the bucket index of every micro-batch, as an array (steps, micro-batches)."""
         found = np.zeros((self.steps, self.micro_batches), np.uint8)
         if len(self.buckets) == 1:
             return found
@@ -424,13 +424,13 @@ def shuffled(count: int, *, seed: int, epoch: int) -> NDArray[np.int64]:
 
 @lru_cache(maxsize=4)
 def _piece(piece: int, count: int, *, seed: int, epoch: int) -> NDArray[np.int64]:
-    """Places ``piece * PIECE`` and following of an order that is too long to be sorted."""
+    """Chunk ``piece``, of up to ``PIECE`` entries, of a shuffle too large to compute whole."""
     places = np.arange(piece * PIECE, min((piece + 1) * PIECE, count))
     return permuted(places, count, seed=seed, epoch=epoch)
 
 
 def _uniform(key: int, start: int, stop: int) -> NDArray[np.float64]:
-    """Numbers start .. stop - 1 of the key's sequence in [0, 1)."""
+    """Entries start .. stop - 1 of the uniform random sequence in [0, 1) that ``key`` seeds."""
     return (_hash(key, start, stop) >> np.uint64(11)).astype(np.float64) * 2.0**-53
 
 
@@ -463,7 +463,7 @@ MIX_BLOCK = 1024
 
 @dataclass(frozen=True, kw_only=True)
 class MoreData:
-    """A folder of shards beside ``train``."""
+    """An additional training data set, which is mixed with ``data.train`` by weight."""
 
     train: str
     """Folder of shards."""
@@ -498,7 +498,7 @@ class Samples:
         return int(self._ends[-1])
 
     def numbers(self, folder: int) -> range:
-        """The samples of a folder."""
+        """The range of sample numbers that belong to a folder."""
         end = int(self._ends[folder])
         return range(end - len(self.indexes[folder]), end)
 
@@ -507,7 +507,7 @@ class Samples:
         return int(np.searchsorted(self._ends, i, side="right"))
 
     def at(self, i: int) -> tuple[ShardIndex, int]:
-        """The index of sample ``i``, and its number there."""
+        """The ``ShardIndex`` that holds sample ``i``, and the sample's number in it."""
         folder = self.folder_of(i)
         return self.indexes[folder], i - self.numbers(folder).start
 
@@ -556,7 +556,7 @@ class Mixture:
         return found
 
     def _samples_of(self, folder: int, block: int, turns: NDArray[np.int64]) -> NDArray[np.int64]:
-        """A data set's samples at those ``turns`` of a block that fall to it."""
+        """The sample numbers of data set ``folder`` at its shuffled positions in a block."""
         begin = int(self._ends[folder - 1]) if folder else 0
         each, numbers = int(self._ends[folder]) - begin, self._numbers[folder]
         epochs, places = np.divmod(block * each + turns - begin, len(numbers))

@@ -31,7 +31,7 @@ def crops_planes(run: Path) -> bool:
 
 
 def data_facts(schedule: Schedule, *, unique: int, steps: int | None = None) -> dict[str, Any]:
-    """What a run over the whole schedule sees.
+    """Count the samples, distinct clips and epochs that a run trains on.
 
     Args:
         schedule: the run's schedule.
@@ -40,7 +40,7 @@ def data_facts(schedule: Schedule, *, unique: int, steps: int | None = None) -> 
 
     Returns:
         ``unique_samples``: different clips that are drawn, fewer than there are where the run ends
-        before its first epoch; ``epochs``: samples drawn, by the number of clips; ``steps``;
+        before its first epoch; ``epochs``: samples drawn per distinct clip; ``steps``;
         ``drawn``: samples in all steps; ``samples``: in the data, mirrored ones counted.
     """
     steps = schedule.steps if steps is None else steps

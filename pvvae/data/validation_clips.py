@@ -40,17 +40,17 @@ class ValidationSplit:
             )
 
     def mean(self, values: Sequence[float], *, test: bool) -> float:
-        """The mean over one side of a value for each measured clip."""
+        """The mean of per-clip values over the test clips, or else over the validation clips."""
         return fmean(self.side(values, test=test))
 
     def side(self, values: Sequence[T], *, test: bool) -> list[T]:
-        """The values of one side's clips, given one for each measured clip."""
+        """Select from per-clip values those of the test clips, or else of the validation clips."""
         pairs = zip(values, self._validates, strict=True)
         return [value for value, validates in pairs if validates != test]
 
 
 def clip_id(key: str, source: str) -> int:
-    """The number by which a latent names its clip, from the clip's key and source video."""
+    """The id that links a latent to its clip: a hash of the clip's key and source video."""
     return seeding.key(0, "clip", key, source)
 
 
@@ -83,7 +83,7 @@ class ValidationClips(Generic[T]):
             self._numbers = [i for i in self._numbers if i not in problems]
 
     def _read_all(self) -> dict[int, str]:
-        """Numbers of the clips that cannot be read, and why."""
+        """Load this group's clips, and return all processes' read errors by clip number."""
         self._kept: dict[int, T] = {}
         mine: dict[int, str] = {}
         places = items_of_sp_group(len(self._numbers), sp_size=self._sp_size)
@@ -102,14 +102,14 @@ class ValidationClips(Generic[T]):
 
     @property
     def numbers(self) -> list[int]:
-        """The number of the clip at each place."""
+        """The original numbers of the readable clips, in order."""
         return self._numbers
 
     def __len__(self) -> int:
         return len(self._numbers)
 
     def __getitem__(self, place: int) -> T:
-        """The clip at ``place``. Only the group that ``map_over_sp_groups`` gives it has it."""
+        """The clip at index ``place``, held only by its group in ``map_over_sp_groups``."""
         return self._kept[place]
 
 

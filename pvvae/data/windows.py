@@ -28,7 +28,7 @@ def window_lengths(
 
 
 def window_counts(index: ShardIndex, lengths: NDArray[np.int64]) -> NDArray[np.int64]:
-    """The windows of each sample; 1 if it is too short, or the index lacks its length."""
+    """The number of clips in each sample; 1 if it is too short, or its length is unknown."""
     stored = index.column("frames")
     is_clip = (index.column("extension") == b"npy") & (stored <= LONGEST_CLIP)
     return np.where(is_clip, 1, np.maximum(stored // lengths, 1))
@@ -42,7 +42,7 @@ def count_clips(
     fps: float | None = None,
     windows: Windows = "all",
 ) -> int:
-    """The clips of all samples that are long enough for one."""
+    """Count the clips that the samples provide, leaving out samples that are too short."""
     lengths = window_lengths(index, frames=frames, stride=stride, fps=fps)
     stored = index.column("frames")
     fits = (stored == 0) | (stored >= lengths)

@@ -85,7 +85,7 @@ def _is_manifest(data: dict[str, Any]) -> bool:
 
 
 def _is_description(name: str, described: Any) -> bool:
-    """Whether a name stays in its folder and has a size and a digest."""
+    """Whether a manifest entry has a path inside the checkpoint, a size and a digest."""
     return (
         not Path(name).is_absolute()
         and ".." not in Path(name).parts
@@ -395,18 +395,18 @@ class CheckpointClock:
         least: float | None = None,
         clock: Callable[[], float] = time.monotonic,
     ) -> None:
-        """Count from now.
+        """Start the timer.
 
         Args:
-            minutes: after which a checkpoint is due; with None, none ever is.
-            least: minutes after a checkpoint in which another is too early.
+            minutes: the time until a checkpoint is due; None means never.
+            least: the minimum time between checkpoints, in minutes.
             clock: returns the time in seconds.
         """
         self._minutes, self._least, self._clock = minutes, least, clock
         self._last, self._has_saved = clock(), False
 
     def saved(self) -> None:
-        """A checkpoint begins now."""
+        """Restart the timer, because a checkpoint is being saved."""
         self._last, self._has_saved = self._clock(), True
 
     def due(self) -> bool:

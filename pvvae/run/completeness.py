@@ -119,7 +119,7 @@ def _record(folder: Path, names: set[str]) -> None:
 
 
 def _first_missing(folder: Path, names: Any) -> str | None:
-    """Lists each folder once: a request for each file would be slow on a network disk."""
+    """The first missing file, or None. Each folder is listed once, as network disks are slow."""
     listed = functools.cache(names_in)
     for name in names if isinstance(names, Iterable) else ():
         path = PurePosixPath(str(name))

@@ -53,7 +53,7 @@ def digest_of_index(path: Path) -> str:
 
 
 def _index_at(url: str) -> bytes:
-    """The index of shards at an address."""
+    """Download the index of the shards at a URL."""
     foreign, packed, _ = INDEXES
     try:
         return read_address(f"{url}/{foreign}")

@@ -54,7 +54,7 @@ def path_in_run(run: Path, name: str) -> Path:
 
 
 def places_of(name: str, *, run: Path) -> tuple[str, ...]:
-    """Where to look for ``name`` later: relative to ``run``, then where it is now.
+    """The paths at which to look for ``name`` later: relative to ``run``, and absolute.
 
     The first place holds if the whole project moves, the second if ``run`` moves alone.
     """
@@ -110,7 +110,7 @@ SETTINGS = ("config.json", "latte.json")
 
 @dataclass(frozen=True)
 class Fingerprint:
-    """What an input was at one time."""
+    """A digest that identifies an input's content, so that later changes can be detected."""
 
     digest: str
     step: int | None = None
@@ -202,7 +202,7 @@ def _of_run(run: Path, *, encoder: bool, former: bool) -> Fingerprint | None:
 
 
 def _of_results(run: Path) -> Fingerprint:
-    """A run of a user's stage, whose results may be small files with any ending."""
+    """Fingerprint a run of a user's stage, whose results may be small files of any type."""
     own = {*RUN_NOTES, "config.yaml", "metrics.jsonl"} - {FINISHED}
     tables = [path for path in run.glob("[!.]*") if path.suffix in NOTES and path.name not in own]
     found = (_of_files(path, former=False) for path in (run, *sorted(tables)))

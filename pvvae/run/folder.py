@@ -29,7 +29,7 @@ BEGUN = (
     *("config.yaml", "provenance.json", "data.json", "data_seen.json", "progress.json"),
     *("wandb", "wandb_id", "stalls", "profile", "baseline", INHERITED, GENERATOR, INPUTS),
 )
-"""What a run may write before its first result."""
+"""The files and folders that a run may write before its first result."""
 QUARANTINE = "quarantine.jsonl"
 """In the run folder: clips that could not be used, and which took their places."""
 BEST = '"kind": "best"'
@@ -54,7 +54,7 @@ def newest_step(run: Path) -> int:
 
 
 def is_finished(folder: Path) -> bool:
-    """Whether ``folder`` holds a run that has ended, and has no file to make again."""
+    """Whether ``folder`` holds a finished run that has no lost files to regenerate."""
     return (folder / FINISHED).exists() and lost_file(folder) is None
 
 
@@ -64,7 +64,7 @@ def is_run(folder: Path) -> bool:
 
 
 def run_of(path: Path) -> Path:
-    """The run whose checkpoint ``path`` is; any other path as it is."""
+    """The run folder of the checkpoint ``path``. Any other path is returned unchanged."""
     is_checkpoint = (
         path.parent.name == "checkpoints" and path.name.removeprefix("step_").isdecimal()
     )
@@ -112,7 +112,7 @@ def read_metrics(folder: Path, kind: str | None = None) -> list[dict[str, Any]]:
     The last line of a killed run may be cut, and is passed over.
 
     Raises:
-        ConfigError: for any other line that no run writes; the message has its number.
+        ConfigError: for any other malformed line; the message has its number.
     """
     path = folder / "metrics.jsonl"
     if not path.exists():
@@ -127,10 +127,10 @@ def read_metrics(folder: Path, kind: str | None = None) -> list[dict[str, Any]]:
 
 
 def parse_metrics(text: str, where: str) -> dict[str, Any]:
-    """A line of metrics.jsonl.
+    """Parse and validate one line of metrics.jsonl.
 
     Raises:
-        ConfigError: if no run writes such a line.
+        ConfigError: if the line is malformed.
     """
     data = parse_json(text, where)
     if (
@@ -212,7 +212,7 @@ def _may_be_run(folder: Path) -> bool:
 # --- Summaries of the metrics
 
 KIND = re.compile(r'^\{.*?"kind": "(\w+)".*\}$')
-"""A whole line, as runs write them."""
+"""Matches a complete line of metrics.jsonl, and captures its kind."""
 COUNTED = ("skipped", "spikes")
 
 
@@ -235,7 +235,7 @@ class NewestMetrics:
         """Read a run folder, which may have no metrics yet.
 
         Raises:
-            ConfigError: for a line that no run writes.
+            ConfigError: for a malformed line.
         """
         path = folder / "metrics.jsonl"
         if not path.exists():

@@ -46,7 +46,7 @@ def write_fragments(
     steps: int,
     shapes: Mapping[str, Iterable[int]],
 ) -> None:
-    """Write one process's part.
+    """Write one process's part of a sharded checkpoint.
 
     Args:
         path: a file of its own in the folder that all processes write to.
@@ -147,5 +147,5 @@ class FragmentReader:
         return self.read(kind, name, 0, shape.numel()).view(shape)
 
     def untrained(self, names: Iterable[str]) -> dict[str, Tensor]:
-        """Those of these frozen parameters and buffers that were stored."""
+        """Read the named frozen parameters and buffers, skipping any that were not stored."""
         return {name: self.whole(name, averaged=False) for name in names if name in self._untrained}

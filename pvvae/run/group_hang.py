@@ -26,7 +26,7 @@ collective calls time out, and the stack traces would be lost."""
 PULSE = ".alive"
 """The heartbeat file in the run folder, which every active process touches."""
 LOOKS = 10
-"""The number of checks within that time. Ours: a hang is noticed at most a tenth late."""
+"""The number of checks per hang timeout. Ours: a hang is noticed at most a tenth late."""
 SAMPLE_EVERY = 1.0
 """Seconds between samples of where the main thread is. Ours: each takes microseconds."""
 
@@ -43,7 +43,7 @@ class Movement:
         self._place = self._stack()
 
     def sample(self) -> None:
-        """Look at the thread once."""
+        """Sample the thread's stack, and send a heartbeat if it has changed."""
         before, self._place = self._place, self._stack()
         if self._place != before:
             collectives.alive()

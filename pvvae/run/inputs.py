@@ -32,7 +32,7 @@ from pvvae.run.fingerprints import (
 GENERATOR = "generator.json"
 """In a run of stage latte: the latents that it learns, and where their VAE is."""
 CAPTIONS = "captions"
-"""Recorded like an input by a denoiser with text, though no key names them."""
+"""The key under which a text-conditioned denoiser records its captions; not a config key."""
 MADE = ("latents", "samples")
 """Inputs that are another run's results, and so can be out of date themselves."""
 
@@ -160,7 +160,7 @@ def _captions(plain: Mapping[str, Any], run: Path | None = None) -> tuple[str, F
 
 
 def notes_on_inputs(folder: Path, plain: Mapping[str, Any]) -> list[str]:
-    """Lines about changes that do not stop a run."""
+    """Warnings about changed or incomplete inputs that do not stop the run."""
     lines = []
     if found := [*changed_inputs(folder, plain), *changed_captions(folder, plain)]:
         lines.append(f"{folder}: since it began, {in_words(found)}; a new run=... starts afresh")
@@ -175,12 +175,12 @@ def notes_on_inputs(folder: Path, plain: Mapping[str, Any]) -> list[str]:
 
 
 def in_words(changes: list[Change]) -> str:
-    """Changes as a part of a sentence."""
+    """Describe the changed inputs in a clause, for use in a message."""
     return ", and ".join(dict.fromkeys(map(str, changes)))
 
 
 def _fingerprint(one: NamedInput, *, then: Fingerprint | None = None) -> Fingerprint | None:
-    """The input's fingerprint now; ``then`` if that is how an earlier release recorded the same."""
+    """The input's current fingerprint, or ``then`` if that matches by release 0.3's method."""
     name, encoder = one.name, one.holds == "encoder"
     now = fingerprint(name, encoder=encoder)
     if None not in (then, now) and now != then:

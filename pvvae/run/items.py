@@ -44,12 +44,12 @@ class ResumableItems(Generic[T]):
         turned: Callable[[], None] = lambda: None,
         sp_size: int = 1,
     ) -> None:
-        """Nothing happens before the iteration, or before :meth:`mine` is asked for.
+        """Set up the loop. No work is done until it is iterated or :meth:`mine` is called.
 
         Args:
             record: the run, which is closed if it is asked to stop.
-            items: equal on all processes.
-            kept: whether all of an item is on disk; the main process asks, once.
+            items: all items, which must be the same on all processes.
+            kept: returns whether an item's results are on disk; called once, on the main process.
             clips: returns the number of clips in an item.
             settle: waits for results that are being kept in the background.
             turned: is called after each turn by all processes, which may communicate in it.
@@ -71,12 +71,12 @@ class ResumableItems(Generic[T]):
         )
 
     def mine(self) -> list[T]:
-        """What the iteration will give to this process, in order; a collective call."""
+        """The items that iteration will yield on this process, in order; a collective call."""
         mine, sp_groups = sp_group_and_count(self._sp_size)
         return [self._items[n] for n in self._left[mine::sp_groups]]
 
     def __iter__(self) -> Iterator[T]:
-        """This process's items that are not kept yet; a collective call, up to the last item.
+        """Yield this process's unfinished items. All processes must iterate to the end.
 
         Raises:
             Stopped: on all processes, if the run was asked to leave.

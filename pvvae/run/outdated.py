@@ -37,7 +37,7 @@ def matters(one: Input, *, trains: bool, finished: bool) -> bool:
 def outdating(
     run: Path, plain: Mapping[str, Any] | None = None, *, finished: bool, scored: bool = False
 ) -> list[Change]:
-    """The changes that matter to a run; ``plain`` defaults to its stored config."""
+    """The input changes that make a run out of date; ``plain`` defaults to its stored config."""
     found = [*changed_inputs(run, plain), *changed_captions(run, plain)]
     trains = interface_of(plain or peek_config(run), run).trains
     return [one for one in found if scored or matters(one.input, trains=trains, finished=finished)]
@@ -66,7 +66,7 @@ def why_outdated(run: Path) -> str:
 
 
 def blocking(run: Path, plain: Mapping[str, Any], *, done: bool) -> list[Change]:
-    """Those of a run's outdating changes for which repeating its command is refused.
+    """The input changes that prevent a run from being resumed or reused.
 
     Finished training is kept. An unfinished run no longer needs its initial weights, and it refuses
     other shards, latents and captions separately, each with a digest of its own.

@@ -72,7 +72,7 @@ def end_with_parent() -> None:
 
 
 def lock_folder(folder: Path, *, patience: float = PATIENCE) -> IO[str]:
-    """Keep ``folder`` to this process until the returned file is closed or the process ends.
+    """Lock ``folder`` for this process until the returned file is closed or the process ends.
 
     Raises:
         ConfigError: if another process still holds it after ``patience`` seconds, or nothing can

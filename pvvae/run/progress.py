@@ -27,7 +27,7 @@ class Bar(tqdm):  # type: ignore[misc]  # its types are not known
     """A progress bar that also sends a heartbeat on every update, even if it is hidden."""
 
     def update(self, n: float | None = 1) -> None:
-        """Move by ``n``."""
+        """Advance the bar by ``n``, and send a heartbeat."""
         collectives.alive()
         super().update(n)
 
@@ -157,7 +157,7 @@ T = TypeVar("T")
 QUIET = 0.3
 """Seconds that a loop may take without a bar."""
 FEW = 200
-"""Items that never get a bar: a slow import before the first one is no long loop."""
+"""Loops with fewer items get no bar, so that a slow import at the start does not trigger one."""
 
 
 def tracked(items: Iterable[T], title: str, *, total: int = 0, few: int = FEW) -> Iterator[T]:

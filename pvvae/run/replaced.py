@@ -71,7 +71,7 @@ def _vacate(folder: Path, to: Path) -> Path:
 
 
 def bring_back(earlier: Path, run: Path) -> None:
-    """Undo :func:`set_aside`, which must have cleared ``run``; its links decide the disks."""
+    """Undo :func:`set_aside`, which must have cleared ``run``. Links to other disks are kept."""
     if (checkpoints := run / "checkpoints").is_symlink():
         disk = checkpoints.resolve()
         if (earlier / "checkpoints").exists():
@@ -95,7 +95,7 @@ def bring_back(earlier: Path, run: Path) -> None:
 
 
 def version_read_by(run: Path, stored: Mapping[str, Any], key: str) -> Path | None:
-    """Where the run is now that a replaced ``run`` read under ``key``; None for any other run."""
+    """The current folder of the input ``key`` of a replaced ``run``; None for other runs."""
     if run.parent.name != REPLACED or (then := recorded(run).get(key)) is None:
         return None
     home = Path(stored[key])

@@ -53,7 +53,7 @@ def recording(request: Request) -> Iterator[None]:
 
 
 def request_of(path: Path, sets: Mapping[str, Any]) -> Request:
-    """The request of a config file that ``read_yaml`` has accepted, with its overrides."""
+    """Find the shipped configs and user-set keys of a valid config file and its overrides."""
     shipped, stated = [], set(_paths(sets))
     files = [path]
     for file in files:
@@ -105,7 +105,7 @@ def _is_first_release(stored: Mapping[str, Any]) -> bool:
 
 
 def migrated_settings(folder: Path, stored: Mapping[str, Any]) -> dict[str, Any]:
-    """The values, by path, under which this release trains a run as it was begun."""
+    """The settings, by key path, that make this release continue an older run unchanged."""
     if stored.get("stage") == "generate" and "class_shares" not in stored:  # before 0.4.0
         return _equivalents(stored)
     if stored.get("stage") == "extract_latents" and "windows" not in stored:  # before 0.5.0
@@ -117,13 +117,13 @@ def migrated_settings(folder: Path, stored: Mapping[str, Any]) -> dict[str, Any]
 
 
 def migrate(folder: Path, stored: Mapping[str, Any], plain: Mapping[str, Any]) -> dict[str, Any]:
-    """``plain`` with the meaning that it had when the run began."""
+    """Adapt the config ``plain`` to behave as it did in the release that began the run."""
     needed = migrated_settings(folder, stored)
     return apply_values(plain, {k: v for k, v in _equivalents(plain).items() if k in needed})
 
 
 def _equivalents(plain: Mapping[str, Any]) -> dict[str, Any]:
-    """The values that now give what ``plain`` gave in the first release."""
+    """The settings that reproduce how the config ``plain`` behaved in the first release."""
     found = {}
     if value_at(plain, "objective.drop") == "batch" and value_at(plain, "data.slots") != 1:
         found["objective.drop"] = "slot"
@@ -137,7 +137,7 @@ def _equivalents(plain: Mapping[str, Any]) -> dict[str, Any]:
 
 
 def set_aside_old_rollouts(folder: Path, stored: Mapping[str, Any]) -> str | None:
-    """Move away the samples of an unfinished rollout from before 0.4.0; a line if there were any.
+    """Move aside the samples of an unfinished pre-0.4.0 rollout; return a message if it had any.
 
     That release changed how given frames are picked and encoded, so the rest would not match them.
     """
@@ -332,7 +332,7 @@ def is_done(folder: Path, plain: Mapping[str, Any]) -> bool:
 
 
 def _recommends(plain: Mapping[str, Any]) -> bool:
-    """Whether the key ``sampler`` only recommends one, and so changes no result of the run."""
+    """Whether the config's ``sampler`` is only a recommendation, which changes no result."""
     return interface_of(plain).output == "denoiser"
 
 

@@ -106,7 +106,7 @@ def _modules_of(value: Any) -> Iterator[str]:
 
 
 def _choices(module: ModuleType) -> list[type]:
-    """The stages and registered configs that it defines. A file with none may affect every run."""
+    """The stages and registered configs that a plugin defines. With none, it may affect any run."""
     classes = (one for one in vars(module).values() if isinstance(one, type))
     own = (one for one in classes if one.__module__ == module.__name__)
     return [one for one in own if one.__name__ == "Config" or "name" in vars(one)]
@@ -121,7 +121,7 @@ for minutes."""
 
 @dataclass(frozen=True, kw_only=True)
 class RunConfig:
-    """What every stage's config has."""
+    """The base class of every stage's config, with the settings that all stages share."""
 
     run: str
     """Output folder of the run; repeating the command resumes from it."""
@@ -203,12 +203,12 @@ class Run:
 
     @property
     def title(self) -> str:
-        """The name of the folder and, where that does not say it, of the stage."""
+        """The run's display name: its folder's name, followed by the stage if that differs."""
         name = self.folder.name
         return name if name == self.stage else f"{name}, {self.stage}"
 
     def _open(self, config: RunConfig, *, goes_on: bool) -> None:
-        """Take the folder, on the main process."""
+        """Lock the folder, write its config and records, and start tracking; main process only."""
         if lost := lost_file(self.folder):
             say(f"{self.folder}: {lost} is missing, so it is made again")
         self._lock = lock_folder(self.folder)

@@ -53,7 +53,7 @@ class Mirror(Protocol):
         """Log the values of one step. A list is logged as a histogram."""
 
     def video(self, step: int, name: str, path: Path) -> None:
-        """A video file as a sample of one step."""
+        """Log a sample video for one step."""
 
     def close(self) -> None:
         """Finish the run in this service."""
@@ -63,7 +63,7 @@ class Tracker:
     """Sends metrics and videos to the services that the config enables, if any."""
 
     def __init__(self, config: TrackingConfig, *, folder: Path, settings: dict[str, Any]) -> None:
-        """Open (or go on with) the copies of the run in ``folder``.
+        """Start or resume the run in ``folder`` in each enabled tracking service.
 
         Raises:
             ConfigError: for wandb's ``online`` without an account, or trackio that is not there.
@@ -79,11 +79,11 @@ class Tracker:
         self._copy(lambda mirror: mirror.log(step, values))
 
     def video(self, step: int, name: str, path: Path) -> None:
-        """A video file as a sample of one step."""
+        """Log a sample video for one step."""
         self._copy(lambda mirror: mirror.video(step, name, path))
 
     def close(self) -> None:
-        """End the run everywhere."""
+        """Finish the run in every tracking service."""
         self._copy(lambda mirror: mirror.close())
 
     def _copy(self, act: Callable[[Mirror], None]) -> None:

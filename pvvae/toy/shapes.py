@@ -19,11 +19,11 @@ GROUND = (30, 33, 40)
 COLOURS = ((241, 196, 15), (39, 174, 96), (214, 48, 49), (80, 150, 240), (236, 240, 241))
 """The shapes' colours. Ours: they are easy to tell apart."""
 CORNERS = (3, 4, 0)
-"""A triangle, a square, a disc."""
+"""The number of corners of each shape: a triangle, a square and a disc."""
 RADIUS = (9.0, 13.0)
-"""Pixels, of the circle around a shape: at least two of the VAEs' cells of 8 pixels across."""
+"""The range of a shape's outer radius in pixels. It spans at least two 8-pixel latent cells."""
 SPEED = (1.2, 2.0)
-"""Pixels a frame: 19 to 32 in a clip, whose frame is 64 wide."""
+"""The range of speeds in pixels per frame: a shape moves 19 to 32 of the 64 pixels in a clip."""
 ORBIT = (9.0, 14.0)
 """Radius in pixels of a circular path, which takes 17 to 28 frames in the mean."""
 
@@ -33,7 +33,7 @@ BOX = 32
 """Side of the balls' frame in pixels. At any other resolution, lengths keep this unit."""
 BALL_RADIUS = (4.0, 6.0)
 BALL_SPEED = (1.0, 2.5)
-"""Pixels a frame. Nearly every clip of 17 frames then has a bounce."""
+"""The range of ball speeds in pixels per frame. Nearly every 17-frame clip then has a bounce."""
 SATURATION = 0.8
 """The saturation of every ball. Its brightest channel is always 1."""
 
@@ -47,7 +47,7 @@ def draw(
     radii: tuple[float, float] = RADIUS,
     speeds: tuple[float, float] = SPEED,
 ) -> NDArray[np.uint8]:
-    """A clip (17, side, side, 3) of a random shape that goes this way and stays in the frame.
+    """Render a clip (17, side, side, 3) of a random shape that moves along ``way``, in frame.
 
     ``corners``, one of ``CORNERS``, chooses the shape; ``radii`` and ``speeds`` are ranges.
     """
@@ -75,7 +75,7 @@ def _path(way: str, speed: float, rng: np.random.Generator) -> NDArray[np.comple
 
 
 def cover(at: complex, radius: float, corners: int, side: int) -> NDArray[np.float64]:
-    """(side, side) how much of each pixel the shape covers, its edge one pixel soft."""
+    """A shape's coverage mask (side, side) in [0, 1], antialiased over one pixel."""
     pixel = SIDE / side
     axis = (np.arange(side) + 0.5) * pixel - SIDE / 2
     points = axis + 1j * axis[:, None] - at
@@ -103,7 +103,7 @@ class Ball:
 
     @classmethod
     def from_uniform(cls, numbers: NDArray[np.float64]) -> "Ball":
-        """The ball that six numbers in [0, 1] describe. Uniform ones give the world's clips."""
+        """Build a ball from six numbers in [0, 1]. Uniform ones give the data's distribution."""
         size, x, y, pace, turn, hue = numbers.tolist()
         radius = BALL_RADIUS[0] + size * (BALL_RADIUS[1] - BALL_RADIUS[0])
         speed = BALL_SPEED[0] + pace * (BALL_SPEED[1] - BALL_SPEED[0])
@@ -111,13 +111,13 @@ class Ball:
         return cls(start, complex(speed * np.exp(2j * np.pi * turn)), radius, hue)
 
     def path(self, times: NDArray[np.int64]) -> NDArray[np.complex128]:
-        """Its centres (T,) in the frames of these numbers."""
+        """The ball's centres (T,) at the frame indices ``times``."""
         free = np.asarray(self.start + self.velocity * times, np.complex128)
         x, y = bounced(free.real, self.radius), bounced(free.imag, self.radius)
         return np.asarray(x + 1j * y, np.complex128)
 
     def draw(self, times: NDArray[np.int64], *, side: int = BOX) -> NDArray[np.uint8]:
-        """The frames (T, side, side, 3) of these numbers."""
+        """Render the frames (T, side, side, 3) at the frame indices ``times``."""
         covered = discs(self.path(times), self.radius, side=side)
         frames = np.empty((*covered.shape, 3), np.uint8)
         for channel, level in enumerate(colorsys.hsv_to_rgb(self.hue, SATURATION, 255.0)):

@@ -37,12 +37,12 @@ STILL = 0.05
 """The path length, relative to the frame's height, below which a shape counts as still: its centre
 jitters a little. Ours: real ones go five times as far."""
 PARTS = 5
-"""Places along a course, each the mean of a fifth of the frames. Ours: as many as a clip has groups
-of frames, and noise of single frames is averaged out."""
+"""The number of points in a trajectory, each the mean over a fifth of the frames. Ours: a clip has
+as many frame groups, and the noise of single frames is averaged out."""
 
 DARK, BRIGHT = 0.2, 0.8
-"""A pixel belongs to the ball from not at all to wholly as its brightest channel rises between
-these values. Faint noise in the background then moves no centre."""
+"""A pixel's weight in the ball's mask rises from 0 to 1 as its brightest channel rises between
+these values, so faint background noise does not shift the centre."""
 ROUND, VISIBLE = 0.8, 0.4
 """A clip shows a ball if its mean roundness exceeds the first, and every frame's the second."""
 BLURRED, SHARP = 0.83, 0.88
@@ -53,7 +53,7 @@ LOST = 8.0
 GOOD_PATH, LEAST_SPEED, CONSTANT = 1.0, 0.8, 0.8
 """A good clip's largest path error, its least speed, and its least constancy of colour and size."""
 FASTEST, GRID = 3.0, 0.25
-"""Lawful paths are searched up to this speed along each axis, and this many pixels apart."""
+"""The search for physically valid paths: its top speed per axis, and its grid step in pixels."""
 MEDIANS = ("path_error", "velocity_error")
 """Scores that are summarised by their median over clips. The others have their mean."""
 OBSERVED = 5
@@ -66,24 +66,24 @@ PROTOCOL = (
 
 @dataclass(frozen=True)
 class Course:
-    """Where a shape was, as x + iy in pixels, y downwards."""
+    """The trajectory of a shape, with positions as x + iy in pixels, y downwards."""
 
     places: NDArray[np.complex128]
-    """(PARTS,), one after the other."""
+    """(PARTS,) the shape's mean position in each consecutive part of the clip."""
     times: NDArray[np.float64]
-    """(PARTS,), in frames."""
+    """(PARTS,) the mean frame index of each part."""
     height: int
     """The frame's height in pixels."""
 
     @property
     def velocities(self) -> NDArray[np.complex128]:
-        """(PARTS - 1,), pixels a frame."""
+        """(PARTS - 1,) the velocities between consecutive positions, in pixels per frame."""
         found: NDArray[np.complex128] = np.diff(self.places) / np.diff(self.times)
         return found
 
     @property
     def way(self) -> str:
-        """The class of clips that it looks like, or "still"."""
+        """The motion class that the trajectory resembles: a direction, "round" or "still"."""
         moved, length = self.places[-1] - self.places[0], np.abs(np.diff(self.places)).sum()
         if length < STILL * self.height:
             return "still"
@@ -98,7 +98,7 @@ class Course:
         return float(speeds.std() / max(speeds.mean(), np.finfo(float).tiny))
 
     def off(self, way: str) -> float | None:
-        """Mean angle in degrees between its direction and that asked for; None of a round way."""
+        """The mean angle in degrees between the motion and ``way``; None for circular motion."""
         if way not in WAYS:
             return None
         return float(np.degrees(np.abs(np.angle(self.velocities * np.conj(WAYS[way])))).mean())
@@ -106,7 +106,7 @@ class Course:
     def speed_error(self, way: str) -> float | None:
         """How far its speed is outside that of real shapes, as a share of their mean speed.
 
-        The mean along the course; None of a round way, whose chords are shorter than its arcs.
+        It is averaged over time. None for circular motion, whose chords are shorter than its arcs.
         """
         if way not in WAYS:
             return None
@@ -144,18 +144,18 @@ def course_of(clip: NDArray[np.uint8]) -> Course | None:
 
 @dataclass(frozen=True, kw_only=True)
 class BallTrack:
-    """What each frame shows of a ball. Lengths are in pixels of a frame of ``BOX`` pixels."""
+    """Per-frame measurements of a ball. Lengths are in pixels of a frame of ``BOX`` pixels."""
 
     centres: NDArray[np.complex128]
     radii: NDArray[np.float64]
     radius: float
     """The radius of a real ball that is nearest to the median of ``radii``."""
     colours: NDArray[np.float64]
-    """(T, 3), in [0, 1]."""
+    """(T, 3) the ball's RGB colour in each frame, in [0, 1]."""
     roundness: NDArray[np.float64]
     """The overlap (IoU) with a disc of that radius."""
     sharpness: float
-    """How wholly its pixels belong to it, relative to those of a real ball."""
+    """The sharpness of the ball's edge, from 0 to 1 (as sharp as a real ball)."""
 
     @property
     def shows_ball(self) -> bool:
@@ -164,9 +164,9 @@ class BallTrack:
         return bool(is_round and self.sharpness > BLURRED)
 
     def nearest_path(self) -> tuple[NDArray[np.complex128], float]:
-        """The nearest lawful path (T,), and the speed that fits best if any speed is allowed.
+        """The nearest physically valid path (T,), and the best-fitting unconstrained speed.
 
-        Only the speeds of real balls are lawful, so a frozen ball is far from every such path.
+        Only the speeds of real balls are valid, so a frozen ball is far from every such path.
         """
         times = np.arange(len(self.centres)) - (len(self.centres) - 1) / 2
         speeds = np.linspace(0, FASTEST, 2 + int(FASTEST * times[-1] / GRID))

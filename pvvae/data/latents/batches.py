@@ -76,12 +76,12 @@ class Demand:
 
 @dataclass(frozen=True, kw_only=True)
 class SourceCaptions:
-    """What a source knows of its captions."""
+    """Captions of a latent source's clips, and the digest of all its training captions."""
 
     train: Sequence[str]
-    """Those of up to ``EXAMINED`` training clips."""
+    """The captions of up to ``EXAMINED`` training clips."""
     held_out: Sequence[str]
-    """Those of the validation clips."""
+    """The captions of the validation clips."""
     digest: str
     mirrored: bool
     """Whether clips were mirrored without regard to these captions."""
@@ -102,7 +102,7 @@ class LatentBatch:
     pixels: Tensor | None = None
     """The clips (B, 3, T, H, W), if they are encoded during training."""
     captions: Sequence[str] = ()
-    """Those of the clips, if they are needed."""
+    """The clips' captions, if they are needed."""
 
 
 class LatentSource(ABC):
@@ -129,7 +129,7 @@ class LatentSource(ABC):
     @property
     @abstractmethod
     def vae(self) -> str | PeerConfig:
-        """Run folder of the VAE that made the latents, or the peer.
+        """The run folder of the VAE that made the latents, or a third-party VAE's config.
 
         Raises:
             ConfigError: if it is not known.
@@ -177,7 +177,7 @@ class LatentSource(ABC):
 
 
 class CachedLatents(LatentSource):
-    """A run folder of extract_latents."""
+    """A source of latents that reads them from a run folder of extract_latents."""
 
     def __init__(self, run: Path, demand: Demand, *, subset: str | None = None) -> None:
         """Open the latents in ``run``; with ``subset``, train only on those of its clips.

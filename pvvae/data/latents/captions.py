@@ -39,13 +39,13 @@ class LatentCaptions:
     text: NDArray[np.uint8]
     """The different captions, ``packed``, one after the other. The first is the empty one."""
     bounds: NDArray[np.int64]
-    """Where each of them begins, and where the last ends."""
+    """The offset of each caption in ``text``, followed by the end of the last."""
     number: NDArray[np.int64]
-    """(latents,) which of them each latent has."""
+    """(latents,) the index of each latent's entry in ``bounds``."""
 
     @classmethod
     def of(cls, captions: Iterable[tuple[str, ...]]) -> "LatentCaptions":
-        """From the captions of each latent."""
+        """Build the table from one tuple of captions for each latent."""
         numbers = {b"": 0}
         number = [numbers.setdefault(packed(own), len(numbers)) for own in captions]
         parts = list(numbers)
@@ -135,15 +135,16 @@ def _looked_up(latents: LatentDataset, index: ShardIndex) -> LatentCaptions:
 # --- Mirrored latents
 
 MIRRORING_FILE = "mirroring.json"
-"""Records the captions by which an extraction left clips unmirrored that say left or right. They
-may be edited afterwards. Releases before 0.5.0 mirrored such clips too, and wrote no file."""
+"""The file with the digest of the captions that decided which clips stayed unmirrored (those that
+say left or right), since captions may be edited later. Releases before 0.5.0 mirrored such clips
+too, and wrote no file."""
 EXAMINED = 2000
-"""Clips that are counted for the message."""
+"""The approximate number of clips that are sampled to report how many stay unmirrored."""
 REMEDY = "extract the latents again into a new run, which leaves those unmirrored"
 
 
 def begin_mirroring(run: Path, index: ShardIndex) -> None:
-    """Record by which captions a new extraction spares clips, and say how many it spares."""
+    """Record a new extraction's caption digest, and report how many clips stay unmirrored."""
     write_json(run / MIRRORING_FILE, {"captions": index.captions_digest} | formats.stamp())
     examined = range(0, len(index), max(len(index) // EXAMINED, 1))
     if sided := sum(is_sided(index, index.sample(i)) for i in examined):

@@ -29,7 +29,7 @@ WINDOWED_STAGES = ("extract_latents", "evaluate_generation", "evaluate_reconstru
 
 
 def missed_clips(run: Path) -> tuple[int, int] | None:
-    """The clips that a run from before 0.5 could take, and the total; None if it missed none."""
+    """The numbers of encoded and available clips of a pre-0.5 run; None if it missed none."""
     with suppress(ConfigError):
         stored = read_config(run) if is_begun(run) else {}
         if stored.get("stage") == "extract_latents" and "windows" in migrated_settings(run, stored):
@@ -42,7 +42,7 @@ def missed_clips(run: Path) -> tuple[int, int] | None:
 
 
 def first_windows_note(runs: Iterable[Path], *, remember: bool = True) -> str:
-    """What the latents among ``runs`` miss and how to redo them; empty if nothing, or if told."""
+    """A one-time warning about latents that miss clips, with a fix; empty if none is due."""
     untold = (run for run in runs if not (run / TOLD).exists())
     missed = {run: found for run in untold if (found := missed_clips(run))}
     if not missed:
@@ -108,7 +108,7 @@ def keep_rate(run: Path, index: ShardIndex) -> None:
 
 
 def rate_of_latents(run: Path) -> float | None:
-    """What :func:`keep_rate` recorded; for earlier runs, the rate of their clips if these exist."""
+    """The frame rate that :func:`keep_rate` recorded, or else that of the run's clips, if any."""
     path = run / RATE_FILE
     if path.is_file():
         with expected_form(path):

@@ -23,7 +23,7 @@ STATISTICS = "stats.json"
 HEADER = 2**16
 """Bytes that are read ahead to cover a shard's header. Ours: 1,000 channels need 50 KB."""
 FLOATS = frozenset(("F16", "BF16", "F32", "F64"))
-"""Number formats of stored moments, in safetensors' words."""
+"""The dtypes allowed for stored means and log-variances, as safetensors names them."""
 
 
 def check_facts(facts: Mapping[str, Any]) -> None:
@@ -53,7 +53,7 @@ def check_facts(facts: Mapping[str, Any]) -> None:
 
 
 def _check_numbers(name: str, values: Any, channels: int, *, least: float) -> None:
-    """Refuse what is not a finite number for each channel."""
+    """Raise a ValueError unless ``values`` has one finite number >= ``least`` per channel."""
     if not isinstance(values, list) or len(values) != channels:
         raise ValueError(f"{name}: must have a number for each of {channels} channels")
     for value in values:
@@ -120,7 +120,7 @@ class ChannelStatistics:
 
     @classmethod
     def from_text(cls, text: str) -> "ChannelStatistics":
-        """What :meth:`as_text` wrote."""
+        """Parse the JSON that :meth:`as_text` wrote."""
         facts = json.loads(text)
         sums = (
             torch.tensor(facts[name], dtype=torch.float64) for name in ("sum_mean", "sum_square")
@@ -183,7 +183,7 @@ class LatentScale:
 
     @property
     def learned(self) -> tuple[int, ...]:
-        """Classes that have latents: a part of a data set can lack some."""
+        """The indices of the classes that have latents; a subset may lack some classes."""
         return tuple(i for i, count in enumerate(self.class_clips) if count)
 
     @classmethod

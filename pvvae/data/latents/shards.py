@@ -40,11 +40,11 @@ _RECENT = Lock()
 NUMBERED = "[0-9]*.safetensors"
 """Names of the shards."""
 SUMS = "statistics"
-"""Name of a shard's own sums among its metadata."""
+"""The metadata key under which a shard stores its channel statistics."""
 
 
 def shard_path(folder: Path, number: int) -> Path:
-    """Where shard ``number`` lies."""
+    """The path of shard ``number``."""
     return folder / f"{number:05d}.safetensors"
 
 
@@ -108,7 +108,7 @@ def write_statistics(
     encoder: str = "",
     unique: int | None = None,
 ) -> None:
-    """Complete a folder of latents: without this file it counts as unfinished.
+    """Write a latent folder's index and statistics. Without the latter it counts as unfinished.
 
     Args:
         folder: the folder of the shards.
@@ -116,7 +116,7 @@ def write_statistics(
         classes: names of the labels.
         source: a description of where the clips came from.
         encoder: digest of the weights that made the latents, if it is known.
-        unique: different clips among them; all of them, if it is not given.
+        unique: the number of distinct clips; by default, the number of latents.
     """
     paths = _shards(folder)
     data = {
@@ -135,7 +135,7 @@ def write_statistics(
 
 
 def write_index(folder: Path, labels: Sequence[Tensor], *, shape: Sequence[int]) -> None:
-    """Note the labels of each shard and the shape of all latents, so that none is opened for them.
+    """Write the index of labels and latent shape, so that these are known without opening shards.
 
     Raises:
         ConfigError: if the disk is full.
@@ -165,7 +165,7 @@ def _look(paths: Sequence[Path]) -> tuple[list[Tensor], tuple[int, ...]]:
 
 
 def _ends(labels: Sequence[Tensor]) -> Tensor:
-    """(shards,) number of latents up to the end of each."""
+    """The cumulative number of latents at the end of each shard, of shape (shards,)."""
     return torch.tensor([len(label) for label in labels]).cumsum(0)
 
 
@@ -173,7 +173,7 @@ class LatentDataset(LatentScale):
     """Clips 0 .. N - 1 of a folder as (mean, logvar, label), read from a memory map."""
 
     def __init__(self, folder: Path | str) -> None:
-        """Open it; each shard is opened when it is read.
+        """Open a folder of latents. Each shard is opened only when it is read.
 
         Raises:
             ConfigError: if the folder is missing or unfinished, or its statistics are damaged.
@@ -196,7 +196,7 @@ class LatentDataset(LatentScale):
                     "run extract_latents again"
                 )
             self.unique: int = facts.get("unique", count)
-            """Different clips: fewer than latents, where clips were encoded mirrored too."""
+            """The number of distinct clips, not counting their mirrored copies."""
             if not isinstance(self.unique, int) or not 0 < self.unique <= len(self):
                 raise ValueError(f"unique: {shown(self.unique)} of {len(self)} latents")
             scale = LatentScale.from_facts({"encoder": "", **facts, "shape": shape})
@@ -226,11 +226,11 @@ class LatentDataset(LatentScale):
 
     @property
     def shards(self) -> int:
-        """Files that the latents are in."""
+        """The number of shard files."""
         return len(self._ends)
 
     def missing(self) -> int:
-        """How many of these files are not there."""
+        """The number of shard files that are missing."""
         return self.shards - len(filter_names(os.listdir(self.folder), NUMBERED))
 
     def clip_ids(self) -> NDArray[np.int64]:
@@ -273,7 +273,7 @@ class LatentDataset(LatentScale):
         return opened
 
     def _class_clips(self, classes: int) -> list[int]:
-        """Latents of each class."""
+        """Count the latents of each class."""
         labels = self._labels.numpy()
         if labels.min() < -1 or labels.max() >= classes:
             raise ConfigError(
@@ -307,7 +307,7 @@ class LatentDataset(LatentScale):
 
 
 def _dtype(path: Path) -> str:
-    """Number format of a shard's moments, in safetensors' words."""
+    """The dtype of a shard's means and log-variances, as safetensors names it."""
     with safe_open(path, framework="pt") as file:
         return str(file.get_slice("mean").get_dtype())
 
@@ -333,9 +333,9 @@ class LatentSubset:
 
     indices: NDArray[np.int64]
     clips: int
-    """Different clips among them."""
+    """The number of distinct clips in the subset."""
     videos: int
-    """Different source videos."""
+    """The number of distinct source videos in the subset."""
 
 
 def latent_subset(latents: LatentDataset, shards: str) -> LatentSubset:

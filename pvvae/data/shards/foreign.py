@@ -38,13 +38,13 @@ COLUMNS = tuple(field.name for field in fields(Sample) if field.name != "digest"
 
 @dataclass(frozen=True)
 class TarContents:
-    """What is in one tar."""
+    """The result of scanning one tar: its samples, labels, rejects and problems."""
 
     samples: tuple[Sample, ...]
     labels: tuple[int | str | None, ...]
     rejects: tuple[Reject, ...]
     problem: str | None
-    """Why not all of it can be read."""
+    """Why the tar cannot be read to its end; None if it can."""
     doubts: tuple[str, ...] = ()
     """A line for each caption that may have been misread, or is not used."""
 
@@ -53,14 +53,14 @@ class ScanRecord:
     """The journal from which a scan resumes. It has one JSON line for each scanned tar."""
 
     def __init__(self, file: IO[str] | None, *, headers: bool = False) -> None:
-        """Without a file nothing is kept."""
+        """Use ``file`` as the journal; with None, nothing is saved."""
         self._file = file
         self.headers = headers
         """Whether this scan reads the headers of videos. Lines of the other kind are ignored."""
 
     @property
     def is_kept(self) -> bool:
-        """Whether what is found will be there for the next process."""
+        """Whether the scan's results are being saved to a file."""
         return self._file is not None
 
     def known(self, paths: Sequence[Path]) -> dict[int, TarContents]:
@@ -85,7 +85,7 @@ class ScanRecord:
         return found
 
     def add(self, path: Path, contents: TarContents) -> None:
-        """Keep what is in a tar."""
+        """Append a scanned tar's contents to the journal."""
         with suppress(OSError):  # a tar that is gone by now is looked at again
             tar = {
                 "name": path.name,
@@ -111,7 +111,7 @@ class ScanRecord:
 
 @contextmanager
 def scan_record(path: Path, *, headers: bool = False) -> Iterator[ScanRecord]:
-    """The record at ``path``, which this process alone holds: others wait here until it is done.
+    """Open and lock the scan journal at ``path``. Other processes wait until it is released.
 
     Where the folder cannot be written, or has no locks, every process scans for itself. ``headers``
     is as in :class:`ScanRecord`.
@@ -146,7 +146,7 @@ def _state(path: Path) -> list[int]:
 
 
 def _read(tar: Mapping[str, Any], number: int) -> TarContents:
-    """What :meth:`ScanRecord.add` wrote of a tar that is shard ``number`` now."""
+    """Parse a journal entry of :meth:`ScanRecord.add`, assigning it to shard ``number``."""
     rows = (dict(zip(COLUMNS, row, strict=True)) for row in tar["samples"])
     return TarContents(
         samples=tuple(Sample(**row | {"shard": number}) for row in rows),
@@ -172,7 +172,7 @@ FEW = 16
 
 
 def scan_foreign(folder: Path, record: ScanRecord) -> Contents:
-    """What is in a folder of tars; ``record`` has what an earlier scan found, and keeps the rest.
+    """Index a folder of tars, reusing the results in ``record`` and adding new ones to it.
 
     A label is the number in ``KEY.cls``, or ``label`` (a number or a name) in ``KEY.json``, whose
     ``source``, ``frames``, ``height``, ``width`` and ``fps`` are trusted too. Labels are used only
@@ -214,7 +214,7 @@ def scan_foreign(folder: Path, record: ScanRecord) -> Contents:
 
 
 def _scan_all(paths: Sequence[Path], record: ScanRecord) -> list[TarContents]:
-    """Every tar, in order; many of them by as many processes as there are cores.
+    """Scan all tars, in parallel if there are many, and return their contents in order.
 
     Those that ``record`` knows are not read again.
     """
@@ -244,7 +244,7 @@ def _scan_all(paths: Sequence[Path], record: ScanRecord) -> list[TarContents]:
 def scan_tar(path: Path, number: int, *, headers: bool = False) -> TarContents:
     """The samples of shard ``number``. Damaged ones are recorded and skipped.
 
-    With ``headers`` those of videos are read where their JSON leaves something out.
+    With ``headers``, a video's header supplies any metadata that its JSON lacks.
     """
     members_of, problem = tars.list_whole(path)
     samples: list[Sample] = []
@@ -274,7 +274,7 @@ def scan_tar(path: Path, number: int, *, headers: bool = False) -> TarContents:
 
 
 def _facts(path: Path, members: dict[str, tars.Extent]) -> dict[str, Any]:
-    """What the sample's JSON and label files say."""
+    """Read a sample's metadata from its ``.json`` and ``.cls`` members."""
     facts: dict[str, Any] = {}
     try:
         if "json" in members:
@@ -288,7 +288,7 @@ def _facts(path: Path, members: dict[str, tars.Extent]) -> dict[str, Any]:
 
 
 def _label(facts: dict[str, Any]) -> int | str | None:
-    """A number or a name; nothing else is a label. ``false`` and ``true`` are 0 and 1."""
+    """The integer or string label in a sample's metadata, or None. Booleans become 0 and 1."""
     label = facts.get("label")
     if isinstance(label, int) or (isinstance(label, float) and label.is_integer()):
         return int(label)
@@ -296,7 +296,7 @@ def _label(facts: dict[str, Any]) -> int | str | None:
 
 
 def _partly_labelled(keys: list[str], labels: Sequence[int | str | None]) -> list[Reject]:
-    """The first sample without a label, where others have one; then none of them counts."""
+    """A reject for the first unlabelled sample if only some have labels, which are then ignored."""
     missing = [key for key, label in zip(keys, labels, strict=True) if label is None]
     if not missing or len(missing) == len(labels):
         return []
@@ -365,7 +365,7 @@ def _number(facts: dict[str, Any], name: str) -> int:
 
 
 def _rate(value: Any) -> float:
-    """Frames a second; 0 for what cannot be one."""
+    """A metadata value as a frame rate; 0 if it is not a valid one."""
     return float(value) if isinstance(value, int | float) and 0 < value <= LARGEST else 0.0
 
 

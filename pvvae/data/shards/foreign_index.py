@@ -20,7 +20,7 @@ if TYPE_CHECKING:
 FOREIGN_INDEX = "index.pvvae.json"
 """Our index of shards that someone else made; an ``index.json`` may be theirs."""
 SCAN = ".index.pvvae.scan"
-"""What a scan that is under way, or was killed, has found so far."""
+"""The journal file with the results so far of a running or interrupted scan."""
 
 
 def foreign_index(folder: Path, *, headers: bool = False) -> Contents:
@@ -64,7 +64,7 @@ def changed_shards(folder: Path, shards: Sequence[Shard]) -> Iterator[tuple[Shar
 
 
 def _indexed(folder: Path) -> Contents | None:
-    """What is known of foreign shards, if they are still those that were indexed."""
+    """Load the index of foreign shards; None if it is missing or the shards have changed."""
     known = load_contents(folder / FOREIGN_INDEX)
     if known is None:
         return None
@@ -74,7 +74,7 @@ def _indexed(folder: Path) -> Contents | None:
 
 
 def _has_headers(folder: Path) -> bool:
-    """Whether the index there is of a scan that read the headers of videos."""
+    """Whether the folder's index was built by a scan that read the videos' headers."""
     known = read_index(folder / FOREIGN_INDEX)
     return known is not None and known["settings"].get("headers") is True
 

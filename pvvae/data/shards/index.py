@@ -45,7 +45,7 @@ if TYPE_CHECKING:
 PACKED_INDEX = "index.json"
 """Written by ``pvvae data pack`` when a folder is complete."""
 RECORDS = "sources.jsonl"
-"""Beside it: a line for the tars of each unit, followed by one for each of its sources."""
+"""The packing log beside the index: a line for each work unit's tars, then one per source."""
 SUBSET = "subset.json"
 """Records how a subset was taken. Its index has the same facts under ``settings``."""
 BALL = "ball"
@@ -54,11 +54,11 @@ UNFINISHED = {
     ".unfinished": "packing is unfinished; run the same `pvvae data` command again to finish it",
     ".scenes.json": "scenes are unfinished; run the same `pvvae data scenes` again to finish",
 }
-"""Files that lie in a folder until all of its shards are there."""
+"""Marker files of an unfinished folder of shards, each with its error message."""
 
 
 class ShardIndex:
-    """Samples 0 .. N - 1 of a folder, in numpy columns that forked workers never copy."""
+    """The index of a folder's samples, in numpy columns that forked workers never copy."""
 
     def __init__(
         self,
@@ -141,7 +141,7 @@ class ShardIndex:
 
     @property
     def rejects(self) -> tuple[Reject, ...]:
-        """What was left out, and why."""
+        """The sources and samples that were left out, with the reasons."""
         return self._contents.rejects
 
     @property
@@ -226,7 +226,7 @@ class ShardIndex:
         return int(np.isin(self.column("shard"), numbers).sum()) if numbers else 0
 
     def sample(self, i: int) -> Sample:
-        """What is known about sample ``i``."""
+        """The metadata of sample ``i``, including its captions."""
         values: dict[str, Any] = {}
         for name, column in self._contents.columns.items():
             value = column[i].item()
@@ -303,7 +303,7 @@ def _fetch_columns(remote: "RemoteFolder", stored: object, *, beside: Path) -> N
     """Download the file of an index's columns, if they are not in the index itself.
 
     Raises:
-        ConfigError: if the address does not give it.
+        ConfigError: if the download fails.
     """
     if isinstance(stored, dict) and "file" in stored:
         name, digest = Path(str(stored["file"])).name, str(stored.get("sha256"))
@@ -311,10 +311,10 @@ def _fetch_columns(remote: "RemoteFolder", stored: object, *, beside: Path) -> N
 
 
 def _check_subset(folder: Path) -> None:
-    """Refuse a subset whose index is not its own.
+    """Check that a subset's index matches its ``subset.json``.
 
     Raises:
-        ConfigError: if it is missing, or says another thing than ``subset.json``.
+        ConfigError: if the index is missing, or the two disagree.
     """
     path = folder / SUBSET
     if not path.exists():
@@ -421,7 +421,7 @@ def timed_frames(
     choose: Callable[[int], int],
     where: str,
 ) -> list[int]:
-    """The frames that are shown nearest to ``frames`` moments, 1 / ``fps`` apart."""
+    """The indices of the frames nearest to ``frames`` target times that are 1 / ``fps`` apart."""
     length = (frames - 1) / fps
     # The last moment may lie half a step behind the last frame.
     starts = int(np.searchsorted(times, times[-1] + 0.5 / fps - length, side="right"))

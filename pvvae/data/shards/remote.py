@@ -19,14 +19,14 @@ GIGABYTES = 50.0
 """The cache's size, unless ``$PVVAE_REMOTE_GB`` sets it. Ours: it fits on a system disk."""
 ROOM = 0.8  # eviction shrinks the cache to this share, so that it is not needed for every clip
 DIGITS = 32
-"""Digits of a sha256 that name a file here. Ours: none is met twice by chance."""
+"""The hex digits of a sha256 in a cached file's name. Ours: enough to avoid collisions."""
 
 
 class RemoteFolder:
-    """Files below an address."""
+    """A folder at a URL, whose files are read through a cache on the local disk."""
 
     def __init__(self, url: str, *, cache: Path | None = None, most: int | None = None) -> None:
-        """``cache`` is a folder for at most ``most`` bytes of clips, beside which indexes lie."""
+        """Cache at most ``most`` bytes of clips in the folder ``cache``, and also the indexes."""
         self.url = url.rstrip("/")
         root = Path(os.environ.get("PVVAE_CACHE") or Path.home() / ".cache" / "pvvae")
         self._clips = (cache or root) / "remote"
@@ -35,10 +35,10 @@ class RemoteFolder:
         """Where whole files of this address are kept."""
 
     def fetch(self, name: str) -> Path:
-        """A whole file, as it is now, in a folder that belongs to this content.
+        """Download a whole file into a folder named after its hash, and return its path.
 
         Raises:
-            ConfigError: if the address does not give it.
+            ConfigError: if the download fails.
         """
         data = read_address(f"{self.url}/{name}")
         path = self.folder / hashlib.sha256(data).hexdigest()[:DIGITS] / name
@@ -52,7 +52,7 @@ class RemoteFolder:
         One process of a machine asks for it, while the others wait.
 
         Raises:
-            ConfigError: if the address does not give it, or gives another.
+            ConfigError: if the download fails, or has another digest.
         """
         path = beside.with_name(name)
         if path.exists():
@@ -78,7 +78,7 @@ class RemoteFolder:
                 so a replaced file is downloaded again.
 
         Raises:
-            ConfigError: if the address does not give it.
+            ConfigError: if the download fails.
         """
         part = f"{self.url}/{name} {extent.offset} {extent.size} {sha256}"
         path = self._clips / _digest(part.rstrip())
@@ -92,7 +92,7 @@ class RemoteFolder:
         return data
 
     def _keep(self, path: Path, data: bytes) -> None:
-        """Add to the cache, whose bound holds at any moment."""
+        """Add data to the cache, evicting first so that its size limit is never exceeded."""
         try:
             self._clips.mkdir(parents=True, exist_ok=True)
             with self._locked() as total:
@@ -107,7 +107,7 @@ class RemoteFolder:
             raise
 
     def _shrink(self, most: int) -> int:
-        """Remove the clips that were read longest ago; bytes that are left."""
+        """Evict the least recently read clips down to ``most`` bytes; return the bytes left."""
         found = []
         for entry in os.scandir(self._clips):
             if not entry.name.startswith("."):

@@ -105,7 +105,7 @@ def map_columns(folder: Path, facts: Mapping[str, Any]) -> dict[str, NDArray[Any
 
 
 def _places(kinds: Mapping[str, str], count: int) -> Iterator[tuple[str, int]]:
-    """Where each column begins."""
+    """Yield each column's name and its byte offset in the file."""
     at = 0
     for name, kind in kinds.items():
         at += -at % ALIGNED
@@ -139,7 +139,7 @@ def packed(captions: Iterable[str]) -> bytes:
 
 
 def unpacked(data: bytes) -> tuple[str, ...]:
-    """What :func:`packed` was given."""
+    """Decode one sample's stored captions; the inverse of :func:`packed`."""
     return tuple(text.decode(errors="replace") for text in data.split(SEPARATOR) if text)
 
 
@@ -261,8 +261,8 @@ FORMAT = "pvvae-shards-1"
 MAPPED = "pvvae-shards-2"
 """Format of an index whose samples are in a file beside it."""
 INLINE = 2**16
-"""Most samples that an index holds itself. Ours: 10 MB of text, read in a tenth of a second; people
-can look at it, and a folder has one file less."""
+"""The most samples that are stored in the index's JSON itself, which people can read and which
+saves a file. Ours: 10 MB of text, read in a tenth of a second."""
 OURS = frozenset(("settings", "classes", "shards", "samples"))
 """Keys that together tell an index of ours from another program's of the same name."""
 DETAILS = ("digest", "key_every")
@@ -288,7 +288,7 @@ class Sample:
     source: str
     """The video that the clip was cut from."""
     start: int
-    """First frame: of an array, in that video; of a video file, in the file."""
+    """The clip's first frame: in the source video for an array, or else in the stored file."""
     frames: int
     height: int
     width: int
@@ -296,7 +296,7 @@ class Sample:
     digest: str = ""
     """The ``tars.stored_digest`` of its bytes; empty if none was recorded."""
     key_every: int = 0
-    """Most frames from one key frame to the next, or to the end; 1 of arrays and images."""
+    """The longest key frame interval, in frames; 1 for arrays and images."""
     caption: str = ""
     other_captions: tuple[str, ...] = ()
 
@@ -312,7 +312,7 @@ KINDS = {f.name: f.type for f in fields(Sample) if f.name not in (CAPTION, "othe
 
 @dataclass(frozen=True, kw_only=True)
 class Reject:
-    """Something that was left out, and why."""
+    """A source or sample that was left out of the index, with the reason."""
 
     source: str
     reason: str
@@ -325,13 +325,13 @@ class Shard:
     name: str
     size: int
     sha256: str
-    """Empty for foreign shards: hashing terabytes proves nothing about files we did not make. Empty
-    too where files were copied without a look at them: each has a digest of its own."""
+    """The tar's checksum. It is empty for foreign shards, where hashing terabytes would prove
+    nothing, and for shards of files that were copied unexamined, which have their own digests."""
 
 
 @dataclass(frozen=True, kw_only=True)
 class Contents:
-    """Everything an index knows."""
+    """The contents of an index: its shards, classes, sample columns, rejects and captions."""
 
     shards: tuple[Shard, ...]
     classes: tuple[str, ...]
@@ -341,7 +341,7 @@ class Contents:
     least: Mapping[str, int] = field(default_factory=dict)
     """The smallest positive value of each integer column, if they are too long to search."""
     captions: Captions = field(default_factory=Captions)
-    """Those of a stored index. Before it is stored, they are the column "caption", of bytes."""
+    """The captions of a stored index. Until it is stored, they are in the column "caption"."""
 
 
 def columns_of(samples: Iterable[Sample]) -> dict[str, NDArray[Any]]:
@@ -476,7 +476,7 @@ def check_no_other_index(folder: Path) -> None:
 
 
 def load_contents(path: Path) -> Contents | None:
-    """What :func:`save_contents` wrote; None as :func:`read_index`.
+    """Load an index that :func:`save_contents` wrote; None if :func:`read_index` finds none.
 
     Raises:
         ConfigError: as :func:`read_index`, and for an index of another shape.
@@ -522,7 +522,7 @@ def _stored_columns(
 
 
 def _all_fields(columns: Mapping[str, NDArray[Any]]) -> dict[str, NDArray[Any]]:
-    """A column for each field of a sample, in order; details that an index lacks are not known.
+    """A column for each field of a sample, in order, with defaults for missing optional fields.
 
     Raises:
         KeyError: if another is missing.
@@ -537,7 +537,7 @@ def _all_fields(columns: Mapping[str, NDArray[Any]]) -> dict[str, NDArray[Any]]:
 
 
 def _says_any(column: NDArray[Any]) -> bool:
-    """Whether a detail is known of any sample."""
+    """Whether a column has any value that is not zero or empty."""
     return bool((column != column.dtype.type()).any())
 
 
@@ -551,7 +551,7 @@ def _unreadable(path: Path, error: Exception) -> ConfigError:
 
 
 def _check(contents: Contents) -> None:
-    """Refuse rows that point nowhere.
+    """Check that the columns are equally long and not empty, and their values are in range.
 
     Raises:
         ValueError: saying which.
@@ -570,7 +570,7 @@ def _check(contents: Contents) -> None:
 
 
 def _check_names(contents: Contents) -> None:
-    """Refuse names that are no text, and shards elsewhere.
+    """Check that all names are strings, and that shard names are plain file names.
 
     Raises:
         ValueError: saying which.

@@ -18,7 +18,7 @@ class Selection:
     """A set of sample numbers at one bit per sample, which finds its k-th member quickly."""
 
     def __init__(self, chosen: NDArray[np.bool_]) -> None:
-        """``chosen`` says of each sample whether it is among them."""
+        """Build the set from a boolean mask over all samples."""
         self._bits = np.packbits(chosen)
         starts = np.arange(0, len(chosen), BLOCK)
         self._ends = np.cumsum(np.add.reduceat(chosen, starts, dtype=np.int64))
@@ -27,7 +27,7 @@ class Selection:
         return int(self._ends[-1])
 
     def __getitem__(self, k: int) -> int:
-        """The number of the sample that comes after ``k`` other chosen ones."""
+        """The number of the ``k``-th selected sample, counting from 0."""
         block = int(np.searchsorted(self._ends, k, side="right"))
         before = int(self._ends[block - 1]) if block else 0
         first = block * BLOCK
@@ -40,7 +40,7 @@ class Selection:
         return found
 
     def numbers(self) -> NDArray[np.int64]:
-        """All of them."""
+        """The numbers of all selected samples, in increasing order."""
         return np.flatnonzero(np.unpackbits(self._bits)).astype(np.int64, copy=False)
 
 

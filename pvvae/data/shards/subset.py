@@ -168,7 +168,7 @@ def subset_videos(index: ShardIndex) -> int | None:
 def lowest(
     keys: NDArray[np.bytes_], *, fraction: Fraction, seed: int, unit: str = "samples"
 ) -> NDArray[np.int64]:
-    """Places, in order, of the keys whose hashes rank lowest: ``fraction`` of them, rounded down.
+    """The sorted indices of the ``fraction`` of keys (rounded down) with the lowest seeded hashes.
 
     Raises:
         ConfigError: for a fraction outside (0, 1], or one that leaves none.

@@ -31,8 +31,8 @@ share a key, which merely puts them on the same side of a split."""
 Members = Mapping[str, bytes]
 """What a sample holds: extension (without the dot) to contents."""
 BUFFERED = 2**15
-"""Bytes that are read of a member at a time. FFmpeg asks for as many; a short clip's list of frames
-is among the first."""
+"""The buffer size in bytes for reading a tar member. It matches FFmpeg's reads, and the first read
+includes a short clip's frame index."""
 
 
 class Extent(NamedTuple):
@@ -64,7 +64,7 @@ def shard_files(folder: Path) -> list[Path]:
 
 
 def list_tar(path: Path) -> dict[str, dict[str, Extent]]:
-    """Key -> extension -> extent, in the order of the file.
+    """List a tar's members in file order, as a mapping from key to extension to byte range.
 
     WebDataset's naming: the key ends at the first dot of the file name, folders belong to it.
     Hidden members (``._a.mp4`` of a Mac) are left out.
@@ -79,9 +79,9 @@ def list_tar(path: Path) -> dict[str, dict[str, Extent]]:
 
 
 def list_whole(path: Path) -> tuple[dict[str, dict[str, Extent]], str | None]:
-    """The members of :func:`list_tar` that are whole, and what is wrong with the file.
+    """Like :func:`list_tar`, but return the complete members and an error message or None.
 
-    It may be no tar, compressed (no member can be reached without reading all before it), or
+    The file may be invalid, compressed (which prevents random access to its members), or
     truncated.
     """
     found: dict[str, dict[str, Extent]] = {}
@@ -116,7 +116,7 @@ PASSING = (
 
 
 def read_extent(path: Path, extent: Extent) -> bytes:
-    """A member's contents; tried again where a disk is away for a moment.
+    """Read a tar member's bytes, retrying after transient errors of network disks.
 
     Raises:
         ConfigError: if the file is missing or shorter than it was.
@@ -151,7 +151,7 @@ def read_captions(
 
 
 def _read_once(path: Path, extent: Extent) -> bytes:
-    """Open the file for each read.
+    """Read a byte range without retrying, opening the file anew each time.
 
     No descriptor is shared with a forked reader or kept for thousands of shards, and beside
     decoding a clip an open costs nothing.
@@ -246,7 +246,7 @@ SEAL_SIZE = len(SEAL) + 4
 
 
 def stored_digest(data: bytes) -> str:
-    """What an index notes of a clip's bytes; ``sha256sum`` of the file begins with it."""
+    """The checksum that an index stores for a clip: the first digits of its sha256."""
     return hashlib.sha256(data).hexdigest()[:DIGITS]
 
 
@@ -260,7 +260,7 @@ def sealed(video: bytes) -> bytes:
 
 
 def is_intact(data: bytes, digest: bytes) -> bool:
-    """Whether a clip's bytes have their own checksum, or else the digest that the index notes."""
+    """Whether a clip's bytes match their embedded checksum, or else the index's ``digest``."""
     end = data[-SEAL_SIZE:]
     if end.startswith(SEAL) and end == _seal(memoryview(data)[:-SEAL_SIZE]):
         return True

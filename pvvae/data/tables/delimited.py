@@ -23,12 +23,12 @@ FORMULA = re.compile(r"'*(?:\s*[=+\-@]|[\t\r\n])")
 
 
 def guarded(text: str) -> str:
-    """The text of a cell, behind an apostrophe if a spreadsheet would compute it."""
+    """Escape a cell with a leading apostrophe if a spreadsheet would take it for a formula."""
     return f"'{text}" if FORMULA.match(text) else text
 
 
 def unguarded(cell: str) -> str:
-    """The text that :func:`guarded` was given."""
+    """Remove the apostrophe that :func:`guarded` added to a cell, if any."""
     return cell[1:] if cell.startswith("'") and FORMULA.match(cell) else cell
 
 
@@ -43,7 +43,7 @@ NAMES_FILE = re.compile(rf"""\S{SUFFIX}(?:["'\s,;|]|$)""")
 END = "\0"
 """Appended to the input; it ends up inside a cell if a quote is never closed."""
 LONGEST_CELL = 2**31 - 1
-"""Characters. Python's own limit of 131,072 would refuse a table for one long caption."""
+"""The most characters in a cell. Python's limit of 131,072 would fail on one long caption."""
 HMDB_LIST = re.compile(r".+_test_split\d")
 HMDB_SPLITS = {"0": "unused", "1": "train", "2": "test"}
 """HMDB51 has a list for each class, where the number after a file is its split."""
@@ -105,7 +105,7 @@ def delimited_rows(
 
 
 def first_cells(path: Path) -> Iterator[str]:
-    """What each line begins with, whatever follows it; nothing if the file is no text."""
+    """Yield the first cell of each line; nothing if the file is not text."""
     with suppress(ConfigError):
         for line in text_lines(path, lambda note: None, shorten=True):
             if cell := re.match(rf'\s*"?([^,;\t|"]*?{SUFFIX}\b|[^\s,;|"]+)', line[:4096]):
@@ -168,7 +168,7 @@ def _last_cell(text: str, header: _Header) -> str:
 
 
 def _second_column(path: Path, head: Sequence[str]) -> str:
-    """What follows the paths of a list without a header."""
+    """Guess whether a headerless list's second column is a label, a split or a caption."""
     ends = {line.split()[-1] for line in head if not (_is_empty(line) or _is_comment(line))}
     if HMDB_LIST.fullmatch(path.stem) and ends <= HMDB_SPLITS.keys():
         # Beside a list of the training videos, the numbers are classes.
@@ -180,7 +180,7 @@ def _second_column(path: Path, head: Sequence[str]) -> str:
 
 
 def _list_row(path: Path, number: int, line: str, column: str) -> Row:
-    """A path, which may contain spaces, and perhaps a cell of ``column``."""
+    """Parse a list's line into a path, which may contain spaces, and an optional ``column``."""
     after_file = re.search(rf"""{SUFFIX}["']?(?: *([,;\t|])| )""", line)
     if re.search(f"{SUFFIX}$", line) or os.path.exists(path.parent / line):
         cells = [line]

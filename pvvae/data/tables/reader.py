@@ -33,7 +33,7 @@ SECTIONS = (
 )
 """Keys under which the videos are listed, in order of preference."""
 MOST_SECTIONS = 8
-"""An object with more keys, and none of those, has a key for each video."""
+"""A JSON object with more keys than this, none in ``SECTIONS``, is taken to be keyed by video."""
 NESTED = ("annotations", "segments", "events")
 """Keys of a video under which each entry describes a part of it."""
 REFERENCES = (*(name for name in COLUMN_NAMES["file"] if name != "id"), "image_id")
@@ -114,7 +114,7 @@ def _reference(rows: Any, wanted: Collection[str]) -> str | None:
 
 
 def _joined(videos: list[Any], entries: Any, wanted: Collection[str]) -> list[Any]:
-    """Each video once for each entry that refers to it, and as it is if none does."""
+    """Left-join videos with their annotations: one row per entry, or else the video alone."""
     reference = _reference(entries, wanted)
     if reference is None or not videos or not all(isinstance(row, dict) for row in videos):
         return videos
@@ -171,7 +171,7 @@ def json_object(text: str, *, name: str) -> dict[str, Any]:
 
 
 def _items(path: Path, value: Any, wanted: Collection[str], *, is_alone: bool) -> list[Any]:
-    """The rows in a value, which ``is_alone`` if it is the whole of a ``.json``."""
+    """The rows in a JSON value. ``is_alone`` says that it is the only value of a ``.json`` file."""
     is_document = is_alone and isinstance(value, dict | list)
     if is_document or (isinstance(value, dict) and value and all(map(NAMES_FILE.search, value))):
         column = path.stem.removesuffix("s")

@@ -19,8 +19,8 @@ HELD_OUT = frozenset(
 ) | {"dev", "eval", "evaluation"}
 """What data sets call their held-out split, in lower case."""
 BESIDE = re.compile(r"\d+p?|(raw)?(videos?|frames|images|clips)")
-"""What else a folder's name may say: ``train_256`` (Kinetics on Academic Torrents), ``videos_val``
-(MMAction2)."""
+"""Words that are ignored beside the split in a folder's name, as in ``train_256`` (Kinetics on
+Academic Torrents) or ``videos_val`` (MMAction2)."""
 FOLD = re.compile(r"(?:split|fold|(?:train|val|test)list)[_-]?(\d{1,2})(?![\da-z])", re.IGNORECASE)
 
 
@@ -65,7 +65,7 @@ class RowFormError(ConfigError):
 
 @dataclass(frozen=True, slots=True)
 class Row:
-    """Cells by column. A column that is None or absent reads as an empty cell."""
+    """One row of a table. A column that is None or absent reads as an empty cell."""
 
     path: Path
     number: int
@@ -75,7 +75,7 @@ class Row:
     """Whether the table's form says that a comma in a number is a decimal point."""
 
     def error(self, column: str | None, problem: str) -> ConfigError:
-        """One line that names row, column and value."""
+        """An error about a cell, whose message names its row, column and value."""
         value = quoted(self.text(column))
         return ConfigError(f"{self.path}: row {self.number}, column {column}: {value} {problem}")
 
@@ -87,12 +87,12 @@ class Row:
         return str(value).strip().strip("\u200b")
 
     def seconds(self, column: str | None) -> float | None:
-        """A time in seconds or as H:MM:SS."""
+        """Parse a cell, in seconds or as H:MM:SS, into seconds; None if it is empty."""
         text = self.text(column)
         return self._seconds(column, text) if text else None
 
     def frame(self, column: str | None) -> int | None:
-        """A frame number."""
+        """Parse a cell as a frame number; None if it is empty."""
         if not (text := self.text(column)):
             return None
         whole = re.fullmatch(r"\+?(\d{1,12})(?:[.,]0+)?", text)

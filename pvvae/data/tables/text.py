@@ -75,7 +75,7 @@ def _shortened_lines(file: TextIO) -> Iterator[str]:
 
 
 def lenient_text(data: bytes) -> str:
-    """Text of metadata that must not fail, where titles that are not UTF-8 are common."""
+    """Decode metadata, replacing invalid bytes, since titles are often not UTF-8."""
     return data.decode(encoding_of(data), "replace").lstrip("\ufeff")
 
 
@@ -127,7 +127,7 @@ COLUMN_NAMES: dict[str, tuple[str, ...]] = {
         *("dense_caption", "short_caption"),
     ),
 }
-"""Names for each role, in order of preference."""
+"""The accepted column names for each role that a column can have, in order of preference."""
 
 
 @lru_cache(maxsize=1024)
@@ -151,14 +151,14 @@ def numbered(names: Iterable[str], wanted: Iterable[str]) -> list[str]:
 
 
 def role_in(file_name: str) -> str | None:
-    """What a file's name says of its values, where they have no column name."""
+    """Guess from a file's name whether it holds captions or labels; None if it suggests neither."""
     roles = {"caption": "caption|prompt|description|sentence", "label": "label|class|categor"}
     found = (role for role, words in roles.items() if re.search(words, file_name, re.IGNORECASE))
     return next(found, None)
 
 
 def describe(names: Iterable[str], used: Mapping[str, str | None]) -> str:
-    """Which columns have which role, and which have none."""
+    """A message that lists the columns in use with their roles, and the ignored ones."""
     roles = " ".join(f"{role}={name}" for role, name in used.items() if name)
     ignored = ", ".join(name for name in names if name and name not in used.values())
     return f"columns used: {roles}; ignored: {ignored or 'none'}"
@@ -169,14 +169,14 @@ def describe(names: Iterable[str], used: Mapping[str, str | None]) -> str:
 CAPTION_SUFFIXES = ("txt", "caption", "text")
 """Files and tar members that hold a caption, in order of preference."""
 LONGEST = 2**20
-"""Bytes of a caption's file, and characters of a cell. Ours: a book's worth."""
+"""The size limit of a caption file in bytes, and of a cell in characters. Ours: a book's worth."""
 TOO_LARGE = "larger than 1 MB, so not used"
 NOT_TEXT = "not text in a known encoding, so not used; save it as UTF-8"
 CONTROL = re.compile(r"[\x00-\x08\x0e-\x1f]")
 
 
 def decoded_caption(data: bytes) -> tuple[str, str]:
-    """The caption in a file's bytes, and what is doubtful about it; that is empty if nothing is."""
+    """Decode a caption file. Returns the caption and a warning, which is empty if all is well."""
     if len(data) > LONGEST:
         return "", TOO_LARGE
     encoding, doubt = encoding_of(data), ""
@@ -222,7 +222,7 @@ def caption_in(facts: Mapping[str, Any]) -> str:
 
 
 def distinct(captions: Iterable[str]) -> tuple[str, ...]:
-    """In their order, without empty and repeated ones."""
+    """The captions in their original order, without empty ones and duplicates."""
     return tuple(dict.fromkeys(filter(None, captions)))
 
 

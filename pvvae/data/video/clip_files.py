@@ -20,7 +20,7 @@ from pvvae.files import write_atomic
 # --- Reading arrays
 
 NPY = ".npy"
-"""A clip as it was computed: uint8 (T, H, W, 3). It loses nothing, unlike any video file."""
+"""The suffix of clips stored as uint8 arrays (T, H, W, 3), which unlike videos are lossless."""
 
 
 def read_array(path: Path) -> Frames:
@@ -64,9 +64,9 @@ def _mapped(path: Path) -> Frames:
 # --- Writing clips for viewing
 
 SHEET_COLUMNS = 4
-"""Clips in a row; ours."""
+"""The number of clips in each row of a contact sheet; our choice."""
 CONTACT_SHEET = "contact_sheet.mp4"
-"""File of the sheet beside the samples that it shows."""
+"""The file name of the video that shows samples in a grid, saved beside them."""
 
 
 def contact_sheet(clips: list[Frames]) -> Frames:
@@ -109,4 +109,4 @@ WRITERS: dict[str, Callable[[Path, Frames], None]] = {
     "gif": write_gif,
     "frames": write_frames,
 }
-"""By the name of the format; each raises a ConfigError where it cannot write."""
+"""The writer for each format name. Each raises a ConfigError if it cannot write."""

@@ -37,7 +37,7 @@ def display_matrix(frame: Any) -> tuple[int, ...] | None:
 
 
 def upright(pixels: NDArray[np.uint8], matrix: tuple[int, ...] | None) -> NDArray[np.uint8]:
-    """A frame (H, W, 3) as its display matrix shows it: any mirror with any quarter turn.
+    """Flip a frame (H, W, 3) and rotate it by multiples of 90 degrees, as its display matrix says.
 
     Args:
         pixels: as stored.
@@ -78,7 +78,7 @@ def is_square(aspect: Fraction) -> bool:
 
 
 def square(pixels: NDArray[np.uint8], aspect: Fraction) -> NDArray[np.uint8]:
-    """A frame (H, W, 3) whose pixels are ``aspect`` times as wide as high, with square ones.
+    """Resample a frame (H, W, 3) with the pixel aspect ratio ``aspect`` to square pixels.
 
     The shorter way is stretched, so that nothing stored is lost; with Pillow's bicubic, integer
     arithmetic, so that equal videos give equal bytes on any machine.
@@ -119,7 +119,7 @@ EXACT = (
 1.1 to 1.5 levels darker than BT.601's formula gives; with them the mean is right within 0.02 and
 each value within rounding (0.25 on average)."""
 SHRINKING = EXACT & ~Interpolation.BILINEAR | Interpolation.BICUBIC
-"""How swscale makes a part smaller as it converts it: nearly as Pillow's bicubic does."""
+"""The swscale flags for downscaling during conversion, which nearly match Pillow's bicubic."""
 QUICK: dict[str, type[np.generic]] = {
     "yuv420p": np.uint8,
     "yuvj420p": np.uint8,
@@ -136,7 +136,7 @@ SIZE_TOLERANCE = 0.25
 edges then move by an eighth of a pixel at most."""
 
 Region = tuple[slice, slice]
-"""Rows and columns."""
+"""A rectangle of a frame, as slices of its rows and columns."""
 
 
 @dataclass(frozen=True)
@@ -197,7 +197,7 @@ class Colours:
         cv2.merge((red, green, blue), dst=out[part])
 
     def shrink(self, frame: Any, out: NDArray[np.uint8], part: Region) -> None:
-        """Fill ``out`` (h, w, 3) with a part of a frame that :func:`shrinks`.
+        """Downscale a region into ``out`` (h, w, 3). The frame must pass :func:`shrinks`.
 
         It is scaled and converted in one pass, so no full-size RGB frame is made.
         """
@@ -215,7 +215,7 @@ class Colours:
         return self._reformatter.reformat(frame, width, height, kind, interpolation=way, threads=1)
 
     def _cut_out(self, frame: Any, rows: slice, columns: slice) -> Any:
-        """A part, with even edges, of a frame of 4:2:0."""
+        """Crop a 4:2:0 frame to a region whose edges are at even coordinates."""
         height, width, kind = (
             rows.stop - rows.start,
             columns.stop - columns.start,
@@ -234,7 +234,7 @@ class Colours:
 
 
 def blank_like(frame: Any, *, height: int, width: int, spare: Any = None) -> Any:
-    """A smaller frame to write over, in the format of ``frame``; ``spare`` if that fits."""
+    """A scratch frame of this size in the format of ``frame``, reusing ``spare`` if it matches."""
     wanted = (height, width, frame.format.name)
     if spare is None or (spare.height, spare.width, spare.format.name) != wanted:
         # Made by scaling, because PyAV cannot set the chroma location of a new frame.
@@ -249,14 +249,14 @@ def is_even(*sides: float) -> bool:
 
 
 def shrinks(frame: Any) -> bool:
-    """Whether parts of an ``av.VideoFrame`` can be cut out of it as it is stored."""
+    """Whether an ``av.VideoFrame`` can be cropped in YUV: it is SDR, 4:2:0 and of even size."""
     if frame.color_trc in (HLG, PQ):
         return False
     return frame.format.name in QUICK and not (frame.height % 2 or frame.width % 2)
 
 
 def _widened(side: slice, size: int) -> slice:
-    """A side with its margin, between even edges and inside the frame."""
+    """Widen a range of rows or columns by ``MARGIN``, to even edges within the frame."""
     start, stop = side.start - MARGIN, side.stop + MARGIN
     return slice(max(start - start % 2, 0), min(stop + stop % 2, size))
 
@@ -274,7 +274,7 @@ the reader to return only that region, scaled down."""
 
 
 def everything(height: int, width: int) -> Region:
-    """All of a frame."""
+    """The region that covers a whole frame."""
     return slice(0, height), slice(0, width)
 
 
@@ -282,7 +282,7 @@ class Conversion:
     """Converts the frames of one video, all to the size of its first."""
 
     def __init__(self, aspect: Fraction, size: tuple[int, int] | None = None) -> None:
-        """``aspect`` is the width of a stored pixel by its height.
+        """``aspect`` is the stored pixel aspect ratio (width over height).
 
         After a seek, ``size`` gives the stored rows and columns of the video's first frame.
         """
@@ -291,7 +291,7 @@ class Conversion:
         self._size = size
 
     def __call__(self, frame: Any) -> NDArray[np.uint8]:
-        """(H, W, 3) of an ``av.VideoFrame``.
+        """Convert an ``av.VideoFrame`` to upright RGB (H, W, 3) with square pixels.
 
         Raises:
             DisplayError: if it cannot be shown as the file asks.
@@ -340,5 +340,5 @@ def tag_colours(stream: Any) -> None:
 
 
 def sample_aspect(stream: Any) -> Fraction:
-    """Width of a stored pixel by its height; 1 where the file does not say."""
+    """A stream's pixel aspect ratio (width over height); 1 if the file does not give it."""
     return Fraction(stream.sample_aspect_ratio or 1)

@@ -43,7 +43,7 @@ def filtered(frames: Sequence[Any], name: str, options: str) -> Iterator[Any]:
 
 
 def on_white(rgb: NDArray[np.uint8], alpha: NDArray[np.uint8]) -> NDArray[np.uint8]:
-    """Pixels (H, W, 3) with straight alpha (H, W), as they look on white."""
+    """Composite pixels (H, W, 3) with straight alpha (H, W) onto a white background."""
     if alpha.min() == 255:
         return rgb
     announce("transparent pixels are composited on white")
@@ -118,7 +118,7 @@ def with_neighbours(frames: Iterator[Any]) -> Iterator[tuple[Any, Any, Any]]:
 
 
 def deinterlaced(before: Any, frame: Any, after: Any) -> Any:
-    """A progressive frame at the time of the first field; it depends on these three alone."""
+    """Deinterlace ``frame`` at the time of its first field, using only its two neighbours."""
     if not frame.interlaced_frame:
         return frame
     announce("interlaced video is deinterlaced")

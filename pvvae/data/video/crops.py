@@ -30,7 +30,7 @@ def resize_short_side(frame: Frames, short_side: int) -> Frames:
 def resize_to_cover(frame: Frames, *, height: int, width: int) -> Frames:
     """One frame (H, W, 3) at the least size that covers (height, width), its aspect kept.
 
-    For a square, the shorter side's; resampled as :func:`resize_short_side` does.
+    It resamples as :func:`resize_short_side` does, and equals it for a square target.
     """
     rows, columns = frame.shape[:2]
     scale = max(height / rows, width / columns)
@@ -41,7 +41,7 @@ def resize_to_cover(frame: Frames, *, height: int, width: int) -> Frames:
 
 
 def cut_out(frame: Frames, *, box: CropBox, height: int, width: int) -> Frames:
-    """The part ``box`` of a frame (H, W, 3), at (height, width)."""
+    """Crop a frame (H, W, 3) to ``box``, and resize it to (height, width)."""
     left, top, right, bottom = (round(edge) for edge in box)
     if (bottom - top, right - left) == (height, width):  # nothing to resample: exact pixels
         return frame[top:bottom, left:right]
@@ -50,16 +50,16 @@ def cut_out(frame: Frames, *, box: CropBox, height: int, width: int) -> Frames:
 
 
 def crop_resize(clip: Frames, *, box: CropBox, height: int, width: int) -> Frames:
-    """The part ``box`` of a clip (T, H, W, 3), at (height, width)."""
+    """Crop a clip (T, H, W, 3) to ``box``, and resize it to (height, width)."""
     return np.stack([cut_out(frame, box=box, height=height, width=width) for frame in clip])
 
 
 # --- Fixed crops
 
 Resize = Literal["pillow", "swscale"]
-"""What makes a clip smaller: Pillow, when it is RGB, or swscale, as it becomes RGB."""
+"""The library that downscales a clip: Pillow after conversion to RGB, or swscale during it."""
 REACH = 2
-"""Pixels of the result, on either side, from which Pillow's bicubic computes one."""
+"""The radius of Pillow's bicubic kernel, in output pixels."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -69,15 +69,15 @@ class Crop:
     height: int
     width: int
     scale: float = 1.0
-    """Side of the part, relative to the largest that fits; no smaller than the result."""
+    """The crop's side relative to the largest that fits. It is never below the output size."""
     left: float = 0.5
-    """0 is the left edge, 1 the right one."""
+    """The crop's horizontal position, from 0 (left edge) to 1 (right edge)."""
     top: float = 0.5
     where: str = "clip"
-    """What errors call the clip."""
+    """The clip's name in error messages."""
 
     def __call__(self, clip: Frames) -> Frames:
-        """The part (T, height, width, 3) of a clip (T, H, W, 3).
+        """Crop and resize a clip (T, H, W, 3) to (T, height, width, 3).
 
         Raises:
             ConfigError: if it would have to be enlarged.
@@ -87,7 +87,7 @@ class Crop:
         return out
 
     def write(self, clip: Frames, out: Frames, *, mirrored: bool) -> None:
-        """Write the part, mirrored or not, to ``out``.
+        """Write the cropped, resized and optionally mirrored clip to ``out``.
 
         Raises:
             ConfigError: if the frames are smaller than the result.
@@ -101,7 +101,7 @@ class Crop:
                 target[:] = part
 
     def box(self, rows: int, columns: int) -> CropBox:
-        """Where the part is in frames of this size.
+        """The crop's left, top, right and bottom edges in frames of this size.
 
         Raises:
             ConfigError: if the frames are smaller than the result.
@@ -119,7 +119,7 @@ class Crop:
         return x, y, x + width * ratio, y + height * ratio
 
     def looked(self, rows: int, columns: int) -> Region:
-        """The pixels of such frames from which the part is computed.
+        """The region of a frame that the crop reads, including the resize filter's margin.
 
         Raises:
             ConfigError: as :meth:`box`.
@@ -156,7 +156,7 @@ ENLARGEMENT = 2
 def random_crop(
     clip: Frames, like: Crop, *, camera_motion: float, generator: np.random.Generator
 ) -> Frames:
-    """A random crop of ``clip`` at the size of ``like``, which moves with that probability."""
+    """Crop randomly to the size of ``like``; pan and zoom with probability ``camera_motion``."""
     scale, left, top, motion = generator.random(4).tolist()
     crop = replace(like, scale=MIN_SCALE + scale * (1 - MIN_SCALE), left=left, top=top)
     if motion >= camera_motion:

@@ -24,10 +24,10 @@ from pvvae.errors import ConfigError
 # --- Detecting truncated files
 
 _FIRST_BOXES = (b"ftyp", b"moov", b"mdat", b"wide", b"free", b"skip", b"pnot")
-"""What MP4 begins with, and QuickTime files from before there was ftyp."""
+"""The box types that can begin an MP4, or a QuickTime file from before ftyp existed."""
 _NEEDED_BOXES = (b"ftyp", b"moov", b"mdat", b"moof")
-"""Boxes that frames depend on. What reaches beyond the file's end and is none of them loses
-nothing: a box of another kind, or bytes that some program put behind the last box."""
+"""The MP4 boxes that frames depend on. Anything else may run past the end of the file without loss,
+such as another kind of box, or bytes that some program appended."""
 _OPEN_LENGTH = 2**32 - 1  # RIFF's, where a recording was never closed
 _SEGMENT = b"\x18\x53\x80\x67"  # Matroska's top-level element (RFC 9559, section 5.1)
 _EBML = b"\x1a\x45\xdf\xa3"  # the header before it (RFC 8794, section 11.2)
@@ -35,7 +35,7 @@ _EBML = b"\x1a\x45\xdf\xa3"  # the header before it (RFC 8794, section 11.2)
 
 @contextmanager
 def as_file(source: Path | str | bytes | BinaryIO) -> Iterator[BinaryIO]:
-    """A source as a file at its beginning; one that is open already stays open."""
+    """Yield a path, bytes or file as a binary file at offset 0. An open file is left open."""
     if isinstance(source, bytes):
         yield io.BytesIO(source)
     elif isinstance(source, Path | str):
@@ -59,7 +59,7 @@ def missing_bytes(source: Path | str | bytes | BinaryIO) -> int:
 
 
 def is_mp4(source: Path | str | bytes | BinaryIO) -> bool:
-    """Whether a file begins as an MP4 does, or one of its kin."""
+    """Whether a file begins like an MP4 or a related format, such as QuickTime."""
     with as_file(source) as file:
         return file.read(8)[4:] in _FIRST_BOXES
 
@@ -127,12 +127,12 @@ scripts and session descriptions (concat, HLS, DASH, SDP) name those, and are no
 STRICT = "crccheck+explode"
 """FFmpeg's err_detect: checksums are compared, and a decoder that finds an error stops."""
 LENIENT = "crccheck"
-"""Checksums are compared, and a decoder that finds an error goes on and marks what it spoils."""
+"""FFmpeg's err_detect: checksums are compared, and a decoder marks corrupt frames and goes on."""
 ANY: Mapping[str, str] = MappingProxyType({})
-"""No more options than all files are opened with."""
+"""The default for opening a file: no additional FFmpeg options."""
 UNDECODED: Mapping[str, str] = MappingProxyType({"codec_whitelist": "none", "probesize": "32"})
-"""Options with which FFmpeg decodes nothing to learn what an MP4's header says already: opening one
-takes 0.6 ms, else 0.6 to 3."""
+"""Options that stop FFmpeg from decoding frames to probe an MP4, whose header is enough. Opening
+then takes 0.6 ms instead of 0.6 to 3 ms."""
 ALPHA_DECODERS = {"vp8": "libvpx", "vp9": "libvpx-vp9"}
 """FFmpeg's own decoders ignore the alpha plane that WebM stores beside each packet."""
 SIZE_HEADERS = {
@@ -144,11 +144,11 @@ SLACK = 0.1  # ours: seconds; rounding of a duration in a Matroska header is bel
 
 
 class DamagedError(Exception):
-    """The file opens or decodes, but not to what it promises."""
+    """A video is truncated, corrupt or in an unsupported format."""
 
 
 def source_name(source: Path | str | bytes | BinaryIO, name: str | None) -> str:
-    """What errors call a source."""
+    """The name of a source for error messages."""
     return name or (str(source) if isinstance(source, Path | str) else "video bytes")
 
 
@@ -272,7 +272,7 @@ class _Decoder:
 def decoded(
     container: Any, stream: Any, source: Path | str | bytes, *, before: int = 0
 ) -> Iterator[Any]:
-    """All frames of a stream as FFmpeg's, checked for damage; ``before`` of them were passed over.
+    """Yield a stream's frames, checking for damage. ``before`` counts those that a seek skipped.
 
     Packets before the first key frame are passed over, as players do. Two other
     kinds of packets promise no frame. Those that the container discards: an edit list hides
@@ -280,12 +280,12 @@ def decoded(
     one, which refer to what a cut took away; they come if they can be decoded.
 
     Args:
-        container: as it was opened, nothing read of it yet.
+        container: the open container, from which nothing has been read yet.
         stream: its video stream.
-        source: what it was opened from.
+        source: the path or bytes that the container was opened from.
 
     Raises:
-        DamagedError: at the frame where it shows, or at the end if something has not come.
+        DamagedError: at the first damaged frame, or at the end if frames are missing.
     """
     decoder = _Decoder(stream, source, begun=before > 0)
     packets = promised = frames = kept = before
@@ -348,7 +348,7 @@ def counts_frames(container: Any) -> bool:
 
 
 def listed_packets(stream: Any) -> int:
-    """Packets that the index of an MP4 lists and its edit list shows."""
+    """Count the packets in an MP4's index that its edit list does not hide."""
     return sum(bool(entry.size) and not entry.is_discard for entry in stream.index_entries)
 
 

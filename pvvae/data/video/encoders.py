@@ -28,11 +28,11 @@ CONTAINERS = {
 FINEST_TICK = 10**6  # ours: seconds divide by so much at most; players show no microseconds
 CRF = 18  # ours: x264's customary "visually lossless"; written videos are looked at, never measured
 REPEATABLE = "rc-lookahead=0:bframes=0:mbtree=0:scenecut=0:weightp=0"
-"""Without reading frames ahead, and in one thread, x264 makes equal bytes of equal frames. With
-either it does so only mostly (seen on x264 165 at widths such as 390)."""
+"""Options that disable x264's lookahead, which with one thread makes it deterministic. With
+lookahead or threads, its output sometimes varies (seen on x264 165 at widths such as 390)."""
 SLOWEST = Fraction(1, 1001)  # frames a second; ours: rates are rounded to such fractions
 SLOWEST_GIF, FASTEST_GIF = 0.01, 50
-"""Frames a second; browsers slow down GIFs that ask for more."""
+"""The lowest and highest frame rates of a GIF. Browsers slow down faster ones."""
 
 
 def write_by_ending(
@@ -105,7 +105,7 @@ def _encode(
 
 
 def _lasting(packets: list[Any], stamps: tuple[Fraction, list[int]] | None) -> list[Any]:
-    """``packets`` with how long their frames are shown; the encoder says 1 / fps of all."""
+    """Set each packet's duration from the timestamps, since the encoder always gives 1 / fps."""
     if stamps is not None:
         for packet in packets:
             packet.duration = stamps[1][bisect_right(stamps[1], packet.pts)] - packet.pts
@@ -129,7 +129,7 @@ def _stream(container: Any, shape: tuple[int, ...], *, fps: float, aspect: Fract
 
 
 def _stamps(times: Sequence[Fraction]) -> tuple[Fraction, list[int]]:
-    """A unit of time in seconds, and ``times`` counted in it: exactly, where it is not too fine."""
+    """A time base in seconds, and ``times`` in its ticks, which are exact unless too fine."""
     unit = min(lcm(*(time.denominator for time in times)), FINEST_TICK)
     return Fraction(1, unit), [round(time * unit) for time in times]
 

@@ -17,12 +17,12 @@ EDGE = 3
 THINNEST = 0.02
 """Share of the height or width that a bar covers, at least."""
 SAMPLES, CELLS = 128, 24
-"""Pixels that are looked at along a side, about, and the cells that they are averaged into."""
+"""The approximate number of pixels sampled along a side, and of cells they are averaged into."""
 NOISE, MOTION, CONTRAST = 5, 7, 3
 """A repeat changes no cell by more than ``NOISE`` levels, between two changes that are at least
 ``MOTION``, and ``CONTRAST`` times as large. Ours: a re-encoded repeat is not quite its original."""
 LONGEST_HOLD = 4
-"""Repeats in a row, as in 12 frames a second stored as 60. More of them are a pause."""
+"""The most consecutive repeats, as in 12 fps stored at 60 fps. More count as a pause."""
 RARE, FREQUENT = 0.03, 0.15
 """Shares of repeats from which they are reported: if they come at regular intervals, and if not.
 Ours: 24 frames stored as 25 give 0.04, and a robot's short stops reach 0.07."""
@@ -33,19 +33,19 @@ Box = tuple[int, int, int, int]
 
 @dataclass(frozen=True, kw_only=True)
 class Flaws:
-    """What was found in the frames of one video or image."""
+    """The black bars and repeated frames found in one video or image."""
 
     picture: Box | None = None
     """The part inside black bars; None if there are no bars."""
     repeats: tuple[int, int] | None = None
-    """Frames that repeat the one before, and all that were looked at; None if repeats are rare."""
+    """The numbers of repeated frames and of all frames examined; None if repeats are rare."""
 
 
 class FlawFinder:
-    """Looks at equally large frames one after another, in constant memory."""
+    """Detects black bars and repeats in a stream of equally sized frames, in constant memory."""
 
     def __init__(self) -> None:
-        """No frame has been seen."""
+        """Start with empty statistics."""
         self._frames = self._repeats = 0
         self._levels: list[NDArray[np.float32]] = []  # of each row and each column, the highest
         self._has_margin = True

@@ -20,15 +20,15 @@ from pvvae.data.video.decoding import source_name
 from pvvae.errors import ConfigError
 
 WIDE = 257
-"""A level v of 16 bits is v / 257 of 8: 65535 / 255, so that black and white stay what they are."""
+"""The divisor from 16-bit to 8-bit levels: 65535 / 255, which preserves black and white."""
 ORIENTATION = 0x0112  # EXIF's tag
 _DEPTH = 24
-"""Where a PNG has the bits of a channel: behind signature, length, name, width and height of its
-first chunk (PNG specification, section 11.2.1)."""
+"""The byte offset of a PNG's bit depth: after the signature and the first chunk's length, name,
+width and height (PNG specification, section 11.2.1)."""
 _COLOURED = 2
 """The bit of the colour type, which follows the depth, that grey images lack."""
 _CHANNELS = {"gray16be": 1, "ya16be": 2, "rgb48be": 3, "rgba64be": 4}
-"""FFmpeg's names of PNG's kinds of 16-bit pixels."""
+"""The number of channels in each 16-bit PNG pixel format, by FFmpeg's name for it."""
 _EXACT = ("1", "L", "LA", "P", "PA", "RGB", "RGBA", "CMYK", "YCbCr")
 """Pillow's modes that have 8 bits or fewer; what else it opens would be clipped."""
 _BITS, _KIND, _REDUCED = 258, 254, 1
@@ -46,7 +46,7 @@ IMAGE_FORMATS = ("JPEG", "PNG", "WEBP", "BMP", "TIFF", "GIF", "AVIF")
 DAMAGES = (*MISTAKES, RuntimeError, struct.error)
 """Other errors that Pillow raises: RuntimeError for AVIF, and struct.error for truncated files."""
 MAX_IMAGE_PIXELS = 2**26
-"""Ours: 67 million; cameras' 61 fit, and decoding takes below 1 GiB. Pillow refuses from 179."""
+"""The pixel limit. Ours: 61 MP photos fit, and decoding takes under 1 GiB. Pillow's is 179 MP."""
 
 
 def read_image(
@@ -84,7 +84,7 @@ def is_animation(path: Path) -> bool:
 
 
 def image_size(path: Path) -> tuple[int, int]:
-    """Height and width that an image file says it has, before any turn.
+    """The height and width in an image's header, before any EXIF rotation.
 
     Raises:
         ConfigError: as for :func:`check_image`.
@@ -118,7 +118,7 @@ def _opened_image(
 
 @contextmanager
 def _quiet() -> Iterator[None]:
-    """Without Pillow's warning of large pictures: they are refused, in a line."""
+    """Suppress Pillow's warning about huge images, which we refuse with our own error."""
     with warnings.catch_warnings():
         warnings.simplefilter("ignore", Image.DecompressionBombWarning)
         yield
@@ -164,7 +164,7 @@ def _rgb_levels(image: Image.Image, data: bytes, *, composite: bool) -> NDArray[
 
 
 def _check_tiff(image: Any) -> None:
-    """Refuse a TIFF of which the pixels would lack their last bits, or further pages be lost.
+    """Refuse a TIFF with more than 8 bits per channel or several pages, which would lose data.
 
     Raises:
         ValueError: saying what it has.
@@ -207,6 +207,6 @@ def frames_in_folder(folder: Path) -> list[Path]:
 
 
 def _numbered(path: Path) -> list[tuple[int, str]]:
-    """A name as words and numbers; equal numbers, written differently, as text."""
+    """A natural sort key for a file name. Equal numbers, such as 1 and 01, are compared as text."""
     parts = re.split(r"([0-9]+)", path.name)
     return [(int(part), part) if part.isdecimal() else (-1, part) for part in parts]

@@ -42,7 +42,7 @@ def to_pixels(clips: Tensor | NDArray[np.uint8]) -> Tensor:
 
 
 def _levels(clips: object) -> Tensor:
-    """Frames that are not uint8 as levels. A tensor keeps its device and its gradient."""
+    """Convert frames to floats in [0, 255]. A tensor keeps its device and its gradient."""
     from pvvae.user_values import as_array, levels_per_unit  # training has only uint8
 
     array = as_array(clips)
@@ -64,7 +64,7 @@ def to_uint8(x: Tensor) -> NDArray[np.uint8]:
 
 
 def in_8_bits(x: Tensor) -> Tensor:
-    """Pixels in [-1, 1] as a video holds them: to_pixels of to_uint8, without leaving the device.
+    """Quantise pixels in [-1, 1] to 8 bits, like to_uint8 then to_pixels, but on their device.
 
     Reconstructions are scored after this rounding, so that a clip in memory and the same clip in a
     file have the same PSNR, SSIM and LPIPS. NaN stays NaN, for metrics to refuse.
@@ -74,6 +74,6 @@ def in_8_bits(x: Tensor) -> Tensor:
 
 
 def _scaled(levels: Tensor) -> Tensor:
-    """Levels of 8 bits to [-1, 1], in place."""
+    """Rescale values from [0, 255] to [-1, 1], in place."""
     # CUDA multiplies by the inverse of a number, which rounds otherwise; by a tensor it divides.
     return levels.div_(levels.new_full((), 127.5) if levels.is_cuda else 127.5).sub_(1.0)

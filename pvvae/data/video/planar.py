@@ -103,7 +103,7 @@ class _FrameWriter:
         size: tuple[int, int],
         inner: Region | None,
     ) -> None:
-        """Of the part, ``inner`` is kept as it is; if that is None, all of it is scaled down."""
+        """Set up the cut. Its region ``inner`` is kept unscaled; with None, all is downscaled."""
         self._size, self._inner, self._reformatter = size, inner, VideoReformatter()
         self._dtype, self._cut = QUICK[frame.format.name], None
         if size != (frame.height, frame.width):

@@ -47,7 +47,7 @@ def hard_cuts(frames: Iterable[Frames]) -> tuple[list[int], int]:
 
 
 def _changes(frames: Iterable[Frames]) -> Iterator[tuple[Frames, float | None]]:
-    """Each frame with how far its luminance is from the one before; None for the first."""
+    """Yield each frame with its luminance change from the previous one; None for the first."""
     previous: NDArray[np.float32] | None = None
     for frame in frames:
         small = Image.fromarray(frame).convert("L").resize((48, 27), Image.Resampling.BOX)
@@ -76,7 +76,7 @@ def _stands_out(changes: Sequence[float | None]) -> bool:
 
 
 def _nearest(changes: Iterable[float | None]) -> list[float]:
-    """The first changes, without those of doubled frames, beside which any motion stands out."""
+    """The first few frame differences, without repeats, which make any motion look like a cut."""
     found: list[float] = []
     for repeats, group in groupby((c for c in changes if c is not None), lambda c: c < _REPEAT):
         run = list(group)

@@ -23,12 +23,12 @@ from pvvae.data.video.decoding import (
 ONE_EACH = ("h264", "hevc", "vp9", "av1")
 """Codecs of Matroska and WebM whose every packet is one frame. VP8 has some that are not shown."""
 NO_PICTURE = 19
-"""Bytes of a packet of MPEG-4 that may hold none (FFmpeg's MAX_NVOP_SIZE). DivX and Xvid write one
-where a frame was dropped, or is packed with the one before it, as in AVIs of UCF101 and HMDB51."""
+"""The size in bytes up to which an MPEG-4 packet may hold no frame (FFmpeg's MAX_NVOP_SIZE). DivX
+and Xvid write one for a dropped frame or one packed with the previous, as in UCF101 and HMDB51."""
 
 
 class _Coded(NamedTuple):
-    """What a packet says of its frame, without the frame itself: a film has 200,000."""
+    """A packet's metadata without its data, which saves memory: a film has 200,000 packets."""
 
     pts: int | None
     is_keyframe: bool
@@ -39,7 +39,7 @@ class _Coded(NamedTuple):
 
 
 Keep = Callable[[Any, int], Any]
-"""What to keep of a wanted frame, given its place among them. It is called as each is decoded."""
+"""A callback that maps each wanted frame and its index, once decoded, to the value to keep."""
 
 
 def whole_frame(frame: Any, place: int) -> Any:
@@ -50,7 +50,7 @@ def whole_frame(frame: Any, place: int) -> Any:
 def first_frames(
     container: Any, stream: Any, wanted: Sequence[int], *, source: bytes, keep: Keep = whole_frame
 ) -> list[Any] | None:
-    """FFmpeg's frames of these numbers, from the beginning; None if there are fewer."""
+    """Decode the frames numbered ``wanted`` from the video's start; None if it is too short."""
     places = {number: place for place, number in enumerate(wanted)}
     frames = enumerate(islice(decoded(container, stream, source), wanted[-1] + 1))
     found = [keep(frame, places[number]) for number, frame in frames if number in places]
@@ -88,7 +88,7 @@ def near_frames(
 
 
 def _until_shown(packets: Iterable[Any], last: int) -> list[Any]:
-    """Packets up to where no later one can be shown before frame ``last``, counted from 0."""
+    """Read packets until no later one can be displayed before frame ``last``, counted from 0."""
     found: list[Any] = []
     for packet in packets:
         if not packet.size or packet.pts is None or packet.dts is None:
@@ -104,7 +104,7 @@ def _until_shown(packets: Iterable[Any], last: int) -> list[Any]:
 def sought(
     container: Any, stream: Any, wanted: Sequence[int], *, keep: Keep = whole_frame
 ) -> list[Any] | None:
-    """FFmpeg's frames of these numbers, the same as decoding from the beginning gives.
+    """Decode the frames numbered ``wanted`` from the preceding key frame, as a full decode would.
 
     None if the caller must decode from the beginning instead: the timestamps are unusable
     (:func:`_shown`), a wanted frame is missing or damaged, or frames come out of timestamp order.
@@ -119,7 +119,7 @@ def sought(
 def frames_from(
     container: Any, stream: Any, source: Path | str | bytes, number: int
 ) -> Iterator[Any] | None:
-    """FFmpeg's frames from one number on, the same as decoding from the beginning gives.
+    """Iterate from frame ``number`` on by seeking; the frames equal those of a full decode.
 
     None if the timestamps cannot identify them, or their key frame cannot be reached.
     """
@@ -161,7 +161,7 @@ def frame_times(
 
 
 def key_every(source: Path | str | bytes, *, name: str | None = None) -> int:
-    """Most frames from one key frame to the next, or to the end; no frame is decoded.
+    """The video's longest key frame interval in frames, found without decoding.
 
     Raises:
         ConfigError: if it is no video.
@@ -191,7 +191,7 @@ def told_frames(container: Any, stream: Any) -> tuple[int, int] | None:
 
 
 def _longest_group(coded: Iterable[Any]) -> int:
-    """Most frames from one key frame to the next, or to the end, of frames in coded order."""
+    """The longest key frame interval (GOP) in frames, given packets in coded order."""
     longest = length = 0
     for frame in coded:
         length = 1 if frame.is_keyframe else length + 1
@@ -219,7 +219,7 @@ def _coded(container: Any, stream: Any) -> list[_Coded]:
 
 
 def _shown(packets: Sequence[Any]) -> list[int] | None:
-    """When each frame is shown, in the file's unit of time.
+    """The sorted presentation timestamps of the visible frames, in the stream's time base.
 
     None if a packet has no time of its own, may hold no frame or is damaged, or frames are shown
     before the first coded one, which may refer to what a cut took away.
@@ -253,7 +253,7 @@ def _may_be_empty(packet: Any) -> bool:
 
 
 def _decoded(packets: Sequence[Any], wanted: Sequence[int], keep: Keep) -> list[Any] | None:
-    """The frames shown at the times ``wanted``, in order; None if one does not come."""
+    """Decode the frames with the timestamps ``wanted``, in order; None if one fails."""
     keys = [i for i, packet in enumerate(packets) if packet.is_keyframe and packet.pts <= wanted[0]]
     if not keys:
         return None
@@ -295,16 +295,16 @@ def _is_doubtful(context: Any, packets: Sequence[Any]) -> bool:
 # --- Which frames are shown at which moments, where a video's own rate varies
 
 EVEN = 0.002
-"""Seconds that frames of a constant rate may be away from their places. Ours: containers round
+"""The tolerance in seconds for timestamps to count as a constant frame rate. Ours: containers round
 times, Matroska to a thousandth, old QuickTime to a 600th."""
 
 
 def uneven_times(
     source: Path | str | bytes, *, name: str | None = None
 ) -> NDArray[np.float64] | None:
-    """Seconds at which each frame is shown; None of a constant rate, or if the file does not say.
+    """The frame times in seconds of a variable-rate video; None if constant or unknown.
 
-    Of a file that lists its frames, only one of variable rate is read.
+    A file with a frame index is read in full only if that index shows a variable rate.
 
     Raises:
         ConfigError: if it is no video.
@@ -319,7 +319,7 @@ def uneven_times(
 
 
 def _is_even(times: NDArray[np.float64]) -> bool:
-    """Whether times are a constant rate's, but for rounding."""
+    """Whether timestamps are evenly spaced, apart from rounding."""
     if not len(times):
         return True
     return bool(np.abs(times - np.linspace(times[0], times[-1], len(times))).max() <= EVEN)
@@ -338,9 +338,9 @@ def nearest(times: NDArray[np.float64], moments: NDArray[np.float64]) -> NDArray
 
 
 def evenly(times: NDArray[np.float64], rate: float) -> NDArray[np.int64]:
-    """Numbers of the frames that show a video at a constant rate, from its first one on.
+    """The frame indices that resample a video to a constant rate, from its first frame on.
 
-    They are those nearest in time; one that stays for longer comes several times.
+    The nearest frame in time is taken, so a frame that is displayed for long is repeated.
 
     Args:
         times: seconds at which each frame is shown, increasing; there may be none.

@@ -29,18 +29,18 @@ class Listing:
     frames: int
     fps: float
     height: int
-    """Rows as they are seen, after any turn."""
+    """The displayed height in pixels, after any rotation."""
     width: int
     key_every: int
-    """Most frames from one key frame to the next, or to the end."""
+    """The longest key frame interval, in frames."""
     is_listed: bool
-    """Whether the file lists its frames; another was read to its end."""
+    """Whether the file has a frame index. If not, it was read to its end to count the frames."""
 
 
 def read_listing(source: Path | str | bytes, *, name: str | None = None) -> Listing | None:
-    """What a container says; the first frame is decoded if that alone tells the size.
+    """Read a video's length and size from its container, decoding one frame if the size needs it.
 
-    None where only decoding all can tell (``seeking.told_frames``).
+    Returns None if the frames can be counted only by decoding them all (``seeking.told_frames``).
 
     Raises:
         ConfigError: if it is no video, or cut short.
@@ -53,7 +53,7 @@ def read_listing(source: Path | str | bytes, *, name: str | None = None) -> List
 
 
 def read_list(file: BinaryIO, *, name: str) -> Listing | None:
-    """What the list of an MP4's frames says, for which little of the file is read.
+    """Read an MP4's length and size from its frame index, which needs little of the file.
 
     Height and width are 0 where only a decoded frame tells them. None for other files, and where
     :func:`read_listing` gives none.
@@ -94,7 +94,7 @@ def _is_seen_at(source: Path | str | bytes | BinaryIO, *, height: int, width: in
 
 
 def _headers(file: BinaryIO, at: int, end: int) -> Iterator[bytes]:
-    """The boxes between two places that have a matrix: the film's own, and each track's."""
+    """Yield the MP4 movie and track headers in a byte range, which hold the display matrices."""
     while at < end:
         file.seek(at)
         head = file.read(16)
@@ -128,10 +128,10 @@ class Timeline:
     timed: bool
     """Whether the file says when its frames are shown."""
     aspect: Fraction
-    """Width of a pixel by its height."""
+    """The pixel aspect ratio (width over height)."""
 
     def untimed(self, video: Path) -> str:
-        """A line for those who get a constant rate instead of the file's times."""
+        """The warning that a video without usable timestamps is written at a constant rate."""
         return (
             f"{video}: its timestamps are missing or out of order, so it is "
             f"written at {float(self.rate):g} frames a second"
@@ -141,7 +141,7 @@ class Timeline:
 def read_timeline(
     source: Path | str | bytes, *, name: str | None = None, frames: int | None = None
 ) -> Timeline:
-    """Decode ``source`` to its end, or its first ``frames`` frames.
+    """Find a video's timestamps and pixel shape by decoding it, or its first ``frames`` frames.
 
     Raises:
         ConfigError: if it cannot be read to there, or has no frame.

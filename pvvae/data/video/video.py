@@ -72,12 +72,12 @@ class VideoInfo:
 
     fps: float
     height: int
-    """Rows as stored, before any turn."""
+    """The stored height in pixels, before any rotation."""
     width: int
 
 
 def probe(source: Path | str | bytes, *, name: str | None = None) -> VideoInfo:
-    """Header facts only.
+    """Read a video's frame count, frame rate and size from its header.
 
     Raises:
         ConfigError: if the file is missing or is no video.
@@ -110,7 +110,7 @@ def iterate_video(
         source: a path, or the bytes of a file.
         name: what to call ``source`` in errors, for bytes.
         start: the first frame, counted in the order of showing.
-        stride: frames from one that is given to the next.
+        stride: yield every stride-th frame.
         squared: whether pixels that are not square (DVDs, DV) are resampled to square ones.
 
     Raises:
@@ -130,7 +130,7 @@ def iterate_wanted(
     start: int = 0,
     squared: bool = True,
 ) -> Iterator[Frames | None]:
-    """All frames of :func:`iterate_video`, but None for one that is not wanted when its turn comes.
+    """Like :func:`iterate_video`, but yield None for each frame at which ``wanted()`` is false.
 
     Raises:
         ConfigError: as :func:`iterate_video`.
@@ -193,11 +193,11 @@ def read_video(
 def read_frames(
     source: bytes, wanted: Sequence[int], *, name: str | None = None, looked: Looked = everything
 ) -> Frames:
-    """The frames (T, H, W, 3) of these numbers, which increase, from the key frame before them.
+    """Decode selected frames to (T, H, W, 3), starting at the key frame before them.
 
     Args:
         source: the bytes of a file.
-        wanted: the numbers.
+        wanted: the frame indices, in increasing order.
         name: what to call ``source`` in errors.
         looked: returns the region that the caller needs; other pixels are undefined. If it is a
             ``PlanarCrop`` that can take all frames, the result is its ``out``.
@@ -243,7 +243,7 @@ def read_frames(
 def _unless_written(
     write: Callable[[Any, int], bool], size: tuple[int, int] | None, frame: Any, place: int
 ) -> Any:
-    """None for a frame that has the video's ``size`` and that ``write`` takes; else the frame."""
+    """Try to ``write`` a frame of the video's ``size``; return None on success, else the frame."""
     return None if (frame.height, frame.width) == size and write(frame, place) else frame
 
 
