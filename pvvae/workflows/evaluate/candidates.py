@@ -74,7 +74,7 @@ def read_clip_list(path: Path) -> list[Source]:
 
 
 ListRow = Mapping[str, str | None]
-"""``path`` and ``label``, or what Kinetics has."""
+"""A row of a clip list: ``path`` and ``label``, or the columns of Kinetics."""
 
 
 def _source(listing: Path, row: ListRow, files: Mapping[str, Path]) -> Source:
@@ -100,7 +100,7 @@ def _source(listing: Path, row: ListRow, files: Mapping[str, Path]) -> Source:
 
 
 def _kinetics_files(listing: Path, rows: Sequence[ListRow]) -> dict[str, Path]:
-    """Videos by name without ending, where people keep Kinetics.
+    """Find Kinetics videos in the usual folders near a list, keyed by file name without suffix.
 
     CVDF's scripts leave lists in ``annotations/`` or beside ``val/``, whose list may call it
     "validate"; the copy on Academic Torrents has ``val_256/hurling_-sport-/ID.webm``.
@@ -127,7 +127,7 @@ def _kinetics_files(listing: Path, rows: Sequence[ListRow]) -> dict[str, Path]:
 
 
 def _is_one_of(sides: set[bool | None], folder: str) -> bool:
-    """Whether a folder is named for one of these sides of a split; for any, if None is there."""
+    """Whether a folder is named after one of the splits ``sides``, where None matches any."""
     found = side(folder)
     return found is not None and (found in sides or None in sides)
 
@@ -174,7 +174,7 @@ Choose = Callable[[int], int]
 
 
 class Candidates(ABC):
-    """Clips 0 .. N - 1 in a fixed order, none of them read yet."""
+    """The clips from which an evaluation draws, in a fixed order and read only on demand."""
 
     ids: Sequence[str]
     """Unique names that do not depend on where the data lie."""
@@ -196,7 +196,7 @@ class Candidates(ABC):
         return len(self.ids)
 
     def drawn(self, seed: int, *, anywhere: bool = False) -> list[int]:
-        """All of them in a random order, every video once before any a second time.
+        """All clip indices in a seeded random order, using every video once before any twice.
 
         The order is that of a hash of the id: clips that another copy of the data lacks leave the
         others where they were.
@@ -216,7 +216,7 @@ class Candidates(ABC):
         return sorted(order, key=rounds.__getitem__)
 
     def in_windows(self, *, frames: int, stride: int, fps: float | None) -> "Candidates":
-        """All consecutive clips of stored videos; a file is always one clip."""
+        """Split each video in shards into consecutive clips; a plain file stays one clip."""
         return self
 
     def caption(self, i: int) -> str:
@@ -227,7 +227,7 @@ class Candidates(ABC):
     def frames(
         self, i: int, *, frames: int, stride: int, choose: Choose | None, fps: float | None = None
     ) -> Iterator[Frames]:
-        """``frames`` frames (H, W, 3) of clip ``i``, as large as they are.
+        """Yield ``frames`` frames (H, W, 3) of clip ``i``, at their stored size.
 
         Args:
             stride: keep every stride-th frame.
@@ -240,7 +240,7 @@ class Candidates(ABC):
 
 
 class ClipFiles(Candidates):
-    """Each clip is a file, or a folder of frames."""
+    """Candidate clips that are each a file or a folder of frames."""
 
     def __init__(self, files: Sequence[Source]) -> None:
         """``files``, sorted by name, with labels or without."""
@@ -277,7 +277,7 @@ class ClipFiles(Candidates):
 
 
 class ShardClips(Candidates):
-    """Each clip is a sample of shards."""
+    """Candidate clips that are read from shards."""
 
     def __init__(self, index: ShardIndex) -> None:
         """All samples of an index."""
@@ -322,7 +322,7 @@ class ShardClips(Candidates):
 
 
 class WindowClips(Candidates):
-    """Each clip has a fixed start in a longer one."""
+    """Candidate clips that are windows at fixed offsets in longer clips."""
 
     def __init__(self, whole: Candidates, places: Sequence[int], starts: Sequence[int]) -> None:
         """Clip i begins at frame ``starts[i]`` of clip ``places[i]`` of ``whole``."""

@@ -37,7 +37,7 @@ from pvvae.workflows.evaluate.candidates import Candidates, open_candidates
 
 @dataclass(frozen=True, kw_only=True)
 class ClipDraw:
-    """Which clips are asked for."""
+    """The settings that select an evaluation's clips: source, shape, number and seed."""
 
     where: str
     """Shards, a folder of clips, or a list of them."""
@@ -173,7 +173,7 @@ MOVING_CROP = "random crop that may pan and zoom, by Pillow's bicubic with antia
 
 
 class EvaluationClips(FixedClips):
-    """Clips of a draw that can be used, read when they are asked for."""
+    """The usable clips drawn for an evaluation, which are read on demand."""
 
     def __init__(
         self,
@@ -235,7 +235,7 @@ class EvaluationClips(FixedClips):
         }
 
     def _resize(self) -> str:
-        """What is done to frames: those of shards are cropped, and larger ones made smaller."""
+        """A description of how the frames are resized and cropped, for the protocol."""
         if self.draw.camera_motion:
             return MOVING_CROP
         if not self._candidates.resized:
@@ -291,7 +291,7 @@ def evaluation_clips(
             uint8 ``.npy`` clips; or a list of clips (``pvvae.workflows.evaluate.candidates``).
         frame_stride: keep every n-th frame of a video.
         random_start: see :class:`ClipDraw`; reconstruction is measured on first frames.
-        candidates: what ``where`` holds, if that is known.
+        candidates: the clips of ``where``, if they are already opened.
         workers: number of reader processes for each rank; with 0 the rank reads by itself.
         fps: frames a second, in place of the stride.
         windows: whether stored videos give all their clips if there are fewer than ``num``.

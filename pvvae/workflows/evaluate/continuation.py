@@ -38,7 +38,7 @@ PREFIXES = {
 }
 """The kinds of clip that are scored, each with the prefix of its metrics."""
 JUDGED = ("generated", "frozen")
-"""The kinds that the further judges see too."""
+"""The kinds of clip that also get the additional Fréchet distances of ``judges.py``."""
 SHARED = ("real", "frozen")
 """The kinds that are the same for all models, whose features are cached."""
 STEP_ZERO = {"weights": "as training began, with all that is fitted", "sampler": "the same"}
@@ -56,7 +56,7 @@ class Continuer:
 
     @torch.inference_mode()
     def clips(self, x: Tensor, block: range) -> dict[str, Tensor]:
-        """Whole clips like ``x`` (B, 3, T, H, W), by kind; ``block`` seeds their noise.
+        """Continuations and controls of ``x`` (B, 3, T, H, W), by kind; ``block`` seeds noise.
 
         ``KIND/latents`` has a kind's latent frames after the given ones.
         """
@@ -83,7 +83,7 @@ class Continuer:
 
 
 class Scorer:
-    """Measures clips, and summarises their rows."""
+    """Scores each continuation and its controls, and aggregates the scores over clips."""
 
     def __init__(
         self, videos: FVD, judges: Judges, plugins: PluginScorer, *, seen: int, cache: Path | None

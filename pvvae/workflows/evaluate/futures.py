@@ -85,16 +85,16 @@ def repeated(clip: Frames, *, observed: int) -> Frames:
 
 @dataclass(frozen=True)
 class Horizon:
-    """Squared errors of one way to predict, on pixels in [0, 1]."""
+    """The per-frame squared errors of one prediction method, on pixels in [0, 1]."""
 
     errors: Tensor
-    """(N, frames) of each clip and withheld frame, NaN where a frame has no such pixels."""
+    """(N, frames) error of each clip and withheld frame; NaN if no pixel of it is scored."""
     share: Tensor
     """(N, frames) share of each frame's pixels that is scored."""
 
     @property
     def by_frame(self) -> list[float]:
-        """Mean of each withheld frame over all such pixels of all clips."""
+        """The mean error of each withheld frame, over the scored pixels of all clips."""
         errors, share = torch.nan_to_num(self.errors), self.share
         means: list[float] = ((errors * share).sum(dim=0) / share.sum(dim=0)).tolist()
         return means
@@ -107,7 +107,7 @@ class Horizon:
 
     @property
     def mean(self) -> float:
-        """Mean over all such pixels of all withheld frames of all clips; NaN if there is none."""
+        """The mean error over all scored pixels of all clips; NaN if there are none."""
         return _ratio(*self.sums.sum(axis=0).tolist())
 
     def interval(self, *, seed: int = 0) -> ConfidenceInterval | None:
@@ -145,7 +145,7 @@ def errors_of(
 def against(
     ours: Horizon, other: Horizon, *, seed: int = 0
 ) -> tuple[float, ConfidenceInterval | None]:
-    """Our error over the other's on the same pixels, less one, and its 95% interval.
+    """The relative error ``ours / other - 1`` on the same pixels, and its 95% interval.
 
     Below zero is better; NaN where the other has no error at all, as without such pixels.
     """
@@ -168,14 +168,14 @@ FLOW_ERRORS_KEY = "predicted_flow_errors"
 def predicted_flow_errors(
     predicted: Tensor, x: Tensor, *, seen: int, prefix: str = ""
 ) -> dict[str, Tensor]:
-    """The measurement of clips (B, 3, T, H, W); empty if too few frames follow the ``seen``."""
+    """Flow errors of predictions (B, 3, T, H, W); empty if too few frames follow ``seen``."""
     futures = (torch.from_numpy(to_uint8(clip[:, :, seen:])) for clip in (predicted, x))
     errors = future_flow_errors(*futures)
     return {} if errors is None else {prefix + FLOW_ERRORS_KEY: errors}
 
 
 def predicted_motion(rows: Sequence[ItemRow], *, seed: int, prefix: str = "") -> dict[str, Value]:
-    """The metric, with a warning where it is near zero; empty unless all rows were measured.
+    """The motion that predictions explain, flagged if near zero; empty if any row lacks it.
 
     ``prefix`` names a control, which gets no warning.
     """

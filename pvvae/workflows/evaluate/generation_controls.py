@@ -24,7 +24,7 @@ from pvvae.run.folder import is_run, read_config
 
 @torch.inference_mode()
 def without_idle_steps(generation: Generation) -> Generation:
-    """The same samples in one step, if the velocity is zero, as that of a fresh Latte is."""
+    """Sample in one step if the velocity is zero, as in a fresh Latte; samples are unchanged."""
     denoiser, device = generation.denoiser, generation.device
     x = torch.randn(1, *generation.shape, generator=torch.Generator().manual_seed(0)).to(device)
     label = torch.zeros(1, dtype=torch.int64, device=device) if denoiser.num_classes else None

@@ -38,7 +38,7 @@ FRAME_STRIDE = 4
 
 @dataclass(frozen=True)
 class Judge:
-    """Features (1, d) of a clip (1, T, H, W, 3), uint8, and how they are made."""
+    """A feature extractor from a uint8 clip (1, T, H, W, 3) to (1, d), and its description."""
 
     features: Callable[[Tensor], Tensor]
     protocol: str
@@ -60,7 +60,7 @@ def _check_names(names: Sequence[str]) -> None:
 
 
 class Judges:
-    """The judges that an evaluation names, by metric."""
+    """The feature extractors for an evaluation's additional Fréchet distances."""
 
     def __init__(self, names: Sequence[str], *, device: torch.device) -> None:
         """Load them; a ConfigError says which model is not available."""

@@ -70,7 +70,7 @@ def cramped(clips: HeldOutClips) -> list[Sample]:
 
 
 def no_room(clips: HeldOutClips, sample: Sample) -> str:
-    """What is wrong with a cramped clip, and the remedy."""
+    """The warning, with a remedy, for a clip whose frames are too small to pan and zoom in."""
     _, height, width, _ = clips.shape
     return (
         f"{clips.index.where} has frames of {sample.width} x {sample.height}, which leave a crop "

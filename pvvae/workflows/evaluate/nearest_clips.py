@@ -30,12 +30,12 @@ SAMPLES, SEARCHED = 16, 4096
 COPY = 0.25
 """A sample is a copy if its squared error is below this share of the clip's variance. Ours."""
 LEAST_VARIANCE = 0.004
-"""Assumed for a flat clip, with pixels in [0, 1]: 30 dB then make a copy."""
+"""The floor on a clip's variance, for pixels in [0, 1]; a flat clip's copy then needs 30 dB."""
 
 
 @dataclass(frozen=True, kw_only=True)
 class Nearest:
-    """The training clip of one sample."""
+    """The training clip that is nearest to one generated sample."""
 
     source: str
     """The video that it is from."""
@@ -131,7 +131,7 @@ def copies_sentence(found: Sequence[Nearest], *, balls: bool = False) -> str:
 
 @dataclass(frozen=True, kw_only=True)
 class LearnedClips:
-    """How the generator of some samples read its clips, as far as its runs still say."""
+    """A generator's training data and how it was read, as far as its run folders record this."""
 
     frame_stride: int = 1
     fps: float | None = None

@@ -86,7 +86,7 @@ JUDGE = "alex"
 PREDICTION, FEATURES, ERROR = "prediction_", "features_of_", "error_of_"
 """Prefixes of the keys in a clip's row: see :meth:`ReconstructionScorer.examine`."""
 INNER, INTERPOLATED = f"{FEATURES}inner_frames", f"{FEATURES}interpolated"
-"""The two sides of tFVD."""
+"""The keys of the two feature sets that tFVD compares: real and interpolated frames."""
 UNTRAINED, PCA = "untrained", "pca"
 """Names of the controls, which are the prefixes of their metrics."""
 
@@ -325,7 +325,7 @@ def summarise(
 
 
 def _against_baselines(rows: Sequence[ItemRow], *, seed: int) -> dict[str, Value]:
-    """The scores that all rows allow: an evaluation begun by an earlier release lacks some."""
+    """PCA, seam and motion scores, if all rows have them; an earlier release's rows may not."""
     found: dict[str, Value] = {}
     if all("pca_psnr" in row for row in rows):
         found |= _measured(row["pca_psnr"] for row in rows).values("pca_psnr", seed=seed)
@@ -394,7 +394,7 @@ def _flicker(curve: Curve) -> dict[str, Any]:
 
 
 def _latent_distance(latents: Sequence[Tensor]) -> dict[str, Any]:
-    """Figure 5c and d, on latents (1, c, t, h, w) normalised channel by channel over all of them.
+    """Distances between latent frames (Figure 5c, d) of channel-normalised (1, c, t, h, w).
 
     Clip by clip: a thousand at once, in float64, would take gigabytes.
     """

@@ -50,7 +50,7 @@ class DrawingConfig(FrameSize, RunConfig):
         random_start: bool = False,
         fps: float | None = None,
     ) -> EvaluationClips:
-        """The clips, out of ``where``; a collective call, see :func:`evaluation_clips`.
+        """Draw clips from ``where``; a collective call, see :func:`evaluation_clips`.
 
         Raises:
             ConfigError: if they cannot be had, or are not those of the manifest.
@@ -100,12 +100,12 @@ class EvaluationConfig(DrawingConfig):
 
     @property
     def features_folder(self) -> Path | None:
-        """Where ``real_features`` are."""
+        """The folder ``real_features`` as a path, or None."""
         return None if self.real_features is None else Path(self.real_features)
 
     @property
     def i3d_side(self) -> int:
-        """``fvd_side``, or I3D's own."""
+        """The side to which frames are resized for I3D: ``fvd_side``, or 224 by default."""
         return self.fvd_side or SIDE
 
     def check_length(self, frames: int, *, where: str) -> None:

@@ -36,7 +36,7 @@ def text_page(number: int, *, frames: int, height: int, width: int) -> Frames:
 
 
 def _page(number: int, height: int, width: int, *, size: float) -> Frames:
-    """Black on white and white on black, paragraph by paragraph: (H, W, 3)."""
+    """Render a page (H, W, 3), alternating black-on-white and white-on-black paragraphs."""
     generator = seeding.numpy_generator(0, "text page", number)
     font = _font(size)
     page = Image.new("RGB", (width, height), "white")
@@ -53,7 +53,7 @@ def _page(number: int, height: int, width: int, *, size: float) -> Frames:
 
 
 def _line(generator: np.random.Generator, font: ImageFont.FreeTypeFont, width: int) -> str:
-    """Words as long as they fit in ``width`` pixels."""
+    """A line of random words that fits in ``width`` pixels."""
     line = ""
     while True:
         word = WORDS[int(generator.integers(len(WORDS)))]

@@ -28,9 +28,9 @@ class Sent:
     """Bytes that each process sends in a step."""
 
     backward: int
-    """Gradients, and weights that ZeRO 3 gathers: while the networks are at work."""
+    """Bytes sent during computation: gradients, and the weights that ZeRO 3 gathers."""
     after: int
-    """New weights, once the optimizer has made them."""
+    """Bytes of updated weights, sent after the optimizer step."""
 
     def seconds(self, rate: float, *, backward: float) -> float:
         """Seconds that sending adds to a step, if it may overlap with ``backward`` seconds."""
@@ -38,7 +38,7 @@ class Sent:
 
 
 def sent_bytes(stage: Stage, *, zero: int, processes: int) -> Sent:
-    """What ZeRO sends (ZeRO paper, section 7), under our settings of DeepSpeed 0.19.8.
+    """Bytes that a process sends per step (ZeRO paper, section 7), as we run DeepSpeed 0.19.8.
 
     Args:
         stage: the training stage.
@@ -113,7 +113,7 @@ class MicroBatchFlops:
 
 @dataclass(frozen=True)
 class StepFlops:
-    """FLOPs of a step, as a mean over the stage: the GAN counts for the part that has it."""
+    """The mean work of a step over a stage, counting the GAN only in the steps that use it."""
 
     all_processes: float
     slowest_process: float
@@ -123,7 +123,7 @@ class StepFlops:
     loading: float = 0.0
     """Seconds that one core needs to load all clips."""
     kernel_floor: float = 0.0
-    """Seconds that the slowest GPU's kernels take at least, for their bytes or their FLOPs."""
+    """A lower bound on the slowest GPU's kernel seconds, from memory traffic and FLOPs."""
     launch_floor: float = 0.0
     """Seconds in which the busiest process launches its operators."""
 
@@ -149,7 +149,7 @@ def micro_batch_work(stage: Stage, bucket: Bucket, limits: Limits) -> tuple[Micr
 
 
 def _rehearsed(stage: Stage, bucket: Bucket) -> tuple[list[Phased], Phased | None]:
-    """The kernels for each number of dropped groups, the first with the GAN; and some without."""
+    """Trace the kernels per number of dropped groups (GAN on for 0), and a GAN-free reference."""
     rehearsal = stage.rehearsal
     found = [
         operators_of(lambda k=k: rehearsal.phases(bucket, dropped=k, gan=k == 0))  # type: ignore[misc]

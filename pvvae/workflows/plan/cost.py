@@ -35,7 +35,7 @@ from pvvae.workflows.plan.stage import stage_of
 from pvvae.workflows.plan.training_configs import Training
 
 NO_WORK = ("run", "init", "tracking", "seed", "tuning")
-"""Keys of a config that change no cost, or only the draws that it is a mean of."""
+"""Config keys that do not affect the expected cost, and are left out of the cache key."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -51,9 +51,9 @@ class Cost:
     is_measured: bool = False
     """Whether the hours follow from timed steps."""
     disk: int | None = None
-    """Most bytes that it keeps at a time."""
+    """Peak disk usage in bytes."""
     least_disk: int = 0
-    """Bytes that it will leave for sure."""
+    """The minimum disk space that the finished job occupies, in bytes."""
     workers: int = 0
     """Processes that decode clips for each GPU."""
     decoding_cores: float = 0.0
@@ -156,7 +156,7 @@ def planned_step(config: Training, *, freeze_encoder: bool = False) -> float | N
 
 @functools.cache
 def _source_state() -> list[float]:
-    """Changes with any file of the networks and the planner."""
+    """The source files' modification times, so that code changes invalidate cached plans."""
     roots = [Path(str(package.__file__)).parent for package in (arch, pvvae)]
     return sorted({_written(path) for root in roots for path in root.rglob("*.py")})
 

@@ -79,13 +79,13 @@ class KnownShapes(LiveStorages):  # type: ignore[no-untyped-call]
     """
 
     _inferred: ClassVar[dict[Any, tuple[Any, Operator]]] = {}
-    """What operators return, and their work."""
+    """A cache of each call signature's output shapes and cost."""
 
     def __init__(self, parameters: Iterable[Tensor] = ()) -> None:
         """``parameters`` exist already, and are not counted."""
         super().__init__(parameters)
         self.flops = 0
-        """Two for a multiplication and addition, by the formulas of torch's own counter."""
+        """FLOPs so far, by torch's own formulas, in which a multiply-add counts as two."""
         self.operators: Counter[Operator] = Counter()
         """The kernels that a GPU would run."""
 
@@ -142,16 +142,16 @@ class _Many(NamedTuple):
 
 
 class _Traits(NamedTuple):
-    """What matters of an operator here."""
+    """The properties of an operator that decide how it is counted and cached."""
 
     composite: bool
-    """Made of others, which count in its place."""
+    """Whether it decomposes into other operators, which are counted instead."""
     makes_new: bool
     """It takes tensors, changes none of them and returns no view of one."""
     fills: tuple[int, str] | None
     """Position and name of the one tensor whose values it overwrites, and which it returns."""
     is_kernel: bool
-    """It is no view, and does more than allocate."""
+    """Whether it launches a kernel, unlike views and plain allocations."""
     flops: Callable[..., int]
 
 
@@ -180,7 +180,7 @@ def _traits(func: Any) -> _Traits:
 
 
 def _convolution_backward(gradient: Tensor, x: Tensor, weight: Tensor, *more: Any, **_: Any) -> int:
-    """Each gradient costs a forward pass. Torch's formula ignores groups in that of the weight."""
+    """Backward FLOPs: a forward pass per gradient. Torch ignores groups for the weight's."""
     *_others, transposed, _padding, _groups, wanted = more
     forward = 2 * (x if transposed else gradient).numel() * math.prod(weight.shape[1:])
     return forward * int(wanted[0] + wanted[1])
@@ -229,7 +229,7 @@ Phases = Callable[[], Iterator[str]]
 
 @dataclass(frozen=True)
 class MemoryPlan:
-    """What a micro-batch needs: bytes on top of what the engines hold all the time, and FLOPs."""
+    """A micro-batch's FLOPs, and the memory that it needs beyond the engines' permanent state."""
 
     saved: int
     """Bytes of activations, when the forward pass of the trained network ends."""
@@ -275,7 +275,7 @@ def memory_of(phases: Phases, networks: list[nn.Module]) -> MemoryPlan:
 
 @contextmanager
 def _torch_linear() -> Iterator[None]:
-    """Linear layers are torch's own, whatever this process has trained before.
+    """Temporarily restore torch's own ``F.linear``, in case DeepSpeed has replaced it.
 
     For an engine under ZeRO 3, DeepSpeed 0.19.8 puts another function in place of ``F.linear`` and
     leaves it there. Recomputed segments then compute their last product too, which none needs.

@@ -32,7 +32,7 @@ PAPER_GRID = (5, 16, 16)
 
 @dataclass(frozen=True)
 class DenoiserRehearsal:
-    """The denoiser without its weights."""
+    """A denoiser on the meta device, for counting a micro-batch's FLOPs and memory."""
 
     config: DenoiserTrainingConfig
     denoiser: Network
@@ -109,7 +109,7 @@ class DenoiserRehearsal:
         return encoder_size(self.config.text.model)
 
     def _encode_text(self, tokens: int) -> None:
-        """The frozen text encoder, as square products with as many weights as it has."""
+        """Imitate the text encoder's cost by square matrix products with as many weights."""
         channels, parameters = self._text_size
         x = torch.empty(tokens, channels, device=META, dtype=torch.bfloat16)
         weight = x.new_empty(channels, channels)
@@ -153,7 +153,7 @@ def _is_there(vae: str) -> bool:
 
 
 def _grid(latents: str | OnlineConfig, encoder: Backbone | None) -> tuple[int, int, int]:
-    """(t, h, w)."""
+    """The latent size (t, h, w), from the encoder or the stored latents, or else the paper's."""
     if isinstance(latents, OnlineConfig):
         if encoder is not None:
             return latents.latent_shape(encoder)[1:]

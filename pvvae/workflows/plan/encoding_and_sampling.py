@@ -32,7 +32,7 @@ What this rests on
 
 @dataclass(frozen=True, kw_only=True)
 class Part:
-    """One network's part in the work on a batch."""
+    """One network's parameter count, FLOPs and peak memory during inference."""
 
     parameters: int
     flops: float
@@ -44,7 +44,7 @@ class Part:
 
 @dataclass(frozen=True, kw_only=True)
 class ItemPlan:
-    """Work that the GPUs share out item by item."""
+    """The plan of an encoding or sampling job, whose items are divided among the GPUs."""
 
     machines: Machines
     kind: str
@@ -86,13 +86,13 @@ class ItemPlan:
 
 
 def encoding(network: Backbone, clip: tuple[int, int, int], *, batch: int) -> Part:
-    """Encoding clips of ``clip`` (T, H, W), by a network on the meta device."""
+    """The cost of encoding clips of size ``clip`` (T, H, W); ``network`` is on the meta device."""
     x = torch.empty(batch, 3, *clip, device=META)
     return _part(network, lambda: network.encode(x), x)
 
 
 def decoding(network: Backbone, grid: tuple[int, int, int], *, batch: int) -> Part:
-    """Decoding latents of ``grid`` (t, h, w), by a network on the meta device."""
+    """The cost of decoding latents of ``grid`` (t, h, w); ``network`` is on the meta device."""
     z = torch.empty(batch, network.latent_channels, *grid, device=META)
     return _part(network, lambda: network.decode(z), z)
 
@@ -106,7 +106,7 @@ def denoising(
     precision: Literal["fp32", "bf16"],
     tokens: int = 0,
 ) -> Part:
-    """All evaluations that take noise of ``grid`` (t, h, w) to latents, with ``tokens`` of text."""
+    """The cost of all sampler steps for latents of ``grid`` (t, h, w) and ``tokens`` of text."""
     dtype = torch.bfloat16 if precision == "bf16" else torch.float32
     with META:
         network = config.build().to(dtype).eval().requires_grad_(False)
@@ -128,7 +128,7 @@ def denoising(
 
 
 def prompting(config: TextConfig) -> Part:
-    """Encoding one prompt."""
+    """The cost of running the text encoder on one prompt."""
     parameters = encoder_size(config.model)[1]
     flops = 2 * parameters * config.tokens
     return Part(parameters=parameters, flops=flops, peak=2 * parameters, precision="bf16")

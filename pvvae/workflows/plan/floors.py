@@ -25,7 +25,7 @@ BANDWIDTH = {
 """Peak bytes a second of a device's memory, by its name, as NVIDIA specifies them."""
 OF_BANDWIDTH = 0.8
 OF_PEAK = 0.6
-"""Shares of the two peaks that one well-made kernel reaches. Ours, not measured."""
+"""The fractions of peak bandwidth and FLOP/s that a good kernel reaches. Ours, not measured."""
 LAUNCH = 15e-6
 """Seconds of host time for one operator. Ours, not measured on a GPU."""
 
@@ -43,7 +43,7 @@ class Operator(NamedTuple):
 
 
 class Limits(NamedTuple):
-    """What single operators reach on a device."""
+    """The FLOP/s, memory bandwidth and launch time that single kernels achieve on a device."""
 
     half_flops: float
     full_flops: float
@@ -55,7 +55,7 @@ class Limits(NamedTuple):
     is_host: bool = False
     """Whether the host runs the kernels itself, so that launches add to their time."""
     narrow: float = 0.0
-    """Channels at which a convolution reaches half the rate; 0 takes all to reach the whole."""
+    """The channel count at which a convolution runs at half speed; 0 assumes no slowdown."""
 
     @classmethod
     def of(cls, device: Device) -> "Limits":

@@ -16,7 +16,7 @@ if TYPE_CHECKING:
 
 
 def micro_batch_counter(config: Training, *, freeze_encoder: bool = False) -> CountFlops:
-    """Count as ``pvvae plan`` does: the micro-batch's work on tensors without memory.
+    """A function that counts a micro-batch's FLOPs on the meta device, as ``pvvae plan`` does.
 
     The networks are built (without weights) at the first count, so without a count they
     cost nothing.

@@ -27,12 +27,12 @@ class Cpus:
     """The CPUs that a job has for each GPU, counted as Slurm and ``nproc`` count them."""
 
     count: float | None = None
-    """None is one for the training process and one for each of its workers."""
+    """The number of CPUs; None assumes one for the training process and one per worker."""
     hyperthreads: bool = False
     """Whether two of them share a core."""
 
     def decoding(self, workers: int) -> float:
-        """Whole cores that so many workers are worth, while their training process is busy too."""
+        """The throughput of ``workers``, in full cores, beside a busy training process."""
         busy = workers + 1
         count = busy if self.count is None else self.count
         cores = count / 2 if self.hyperthreads else count
@@ -41,7 +41,7 @@ class Cpus:
         return throughput * workers / busy
 
     def workers_for(self, cores: float) -> int:
-        """The fewest workers that are worth so many cores, with one CPU for each process."""
+        """The fewest workers that match the throughput of ``cores``, at one CPU per process."""
         each = Cpus(hyperthreads=self.hyperthreads).decoding(1)
         return max(math.ceil(cores / each - 1e-9), 1)
 
@@ -67,7 +67,7 @@ SHRUNK_A_SECOND = 300e6
 """Pixels of a crop that ``PlanarCrop`` scales down in a second. These three follow from the two
 above and the ratios of `pvvae bench data`."""
 KEY_FRAME = 2.0
-"""Mean frames that take as long as opening a clip and decoding one key frame. Ours."""
+"""The time to open a clip and decode one key frame, in units of an average frame. Ours."""
 USUAL_KEY_EVERY = 8
 """Frames between key frames that ``pvvae data prepare`` writes."""
 
@@ -113,7 +113,7 @@ def stored_clips(data: DataConfig) -> StoredClips:
 
 
 def _is_fast_to_decode(index: ShardIndex) -> bool:
-    """Judged by the end of the first clip, since subsets and joined folders keep no settings."""
+    """Detect ``fast_decode`` from the first clip, as subsets and joined folders lack settings."""
     shard, offset, size = (int(index.column(name)[0]) for name in ("shard", "offset", "size"))
     with suppress(ConfigError):
         end = Extent(offset + size - SEAL_SIZE, SEAL_SIZE)

@@ -40,10 +40,10 @@ OF_DATA = ("denoiser.num_classes", "denoiser.groups")
 
 @dataclass(frozen=True, kw_only=True)
 class Row:
-    """One set of options."""
+    """The result of timing one set of options."""
 
     sets: dict[str, Any]
-    """What it changes in the config."""
+    """The config overrides that were tried."""
     seconds: float | None = None
     """Seconds per step; None if these options were rejected or not tried."""
     waited: float = 0.0
@@ -64,14 +64,14 @@ class Measurement:
     processes: int
     """Number of processes on each node."""
     options: dict[str, Any]
-    """The values that the config had."""
+    """The config's values of the varied options, before any override."""
     rows: tuple[Row, ...]
     best: dict[str, Any]
     """``sets`` of the row that won."""
     note: str = ""
 
     def stored(self) -> dict[str, Any]:
-        """As a file holds it."""
+        """The measurement as JSON data, with a format stamp."""
         return dict(codec.encode(self)) | formats.stamp()
 
     def seconds(self, config: Training) -> float | None:

@@ -28,10 +28,10 @@ class ResolutionShare:
 
 @dataclass
 class _Walk:
-    """A forward pass, looked at module by module."""
+    """Attributes parameters and FLOPs to resolutions during one forward pass."""
 
     spacing: int
-    """Pixels between two positions, in height, at present."""
+    """The current feature map's vertical downsampling factor."""
     height: int
     """Height of the clip in pixels."""
     counter: FlopCounterMode
@@ -40,13 +40,13 @@ class _Walk:
     seen: set[int] = field(default_factory=set)
 
     def settle(self) -> None:
-        """Give what was computed since the last time to the present resolution."""
+        """Add the FLOPs counted since the last call to the current resolution."""
         total = self.counter.get_total_flops()
         self.shares[self.spacing].flops += total - self.counted
         self.counted = total
 
     def leave(self, module: nn.Module, inputs: Any, out: Any) -> None:
-        """A module is done: its own parameters belong here."""
+        """After a module has run, add its parameters to the current resolution."""
         if isinstance(module, nn.Conv2d | nn.Conv3d) and isinstance(out, Tensor):
             self.spacing = self.height // out.shape[-2]
         for parameter in module.parameters(recurse=False):
@@ -65,7 +65,7 @@ class _Walk:
 def by_resolution(
     build: Callable[[], Backbone], shape: tuple[int, int, int, int, int]
 ) -> dict[str, dict[int, ResolutionShare]]:
-    """Shares of "encoder" and "decoder" by pixels between two positions (1 is full size).
+    """Parameters and FLOPs of "encoder" and "decoder", by downsampling factor (1 is full size).
 
     Args:
         build: the network; it is made without memory.

@@ -51,7 +51,7 @@ class BatchBytes:
         """The most clips that need no more than ``room`` bytes; 0 where not even one does.
 
         Args:
-            room: bytes.
+            room: the available memory in bytes.
             near: the batch size at which the search starts; at least 2.
         """
         clips = near
@@ -64,7 +64,7 @@ class BatchBytes:
                 return clips
 
     def _between(self, clips: int) -> int | None:
-        """Bytes by the line on which known points lie on both sides; None where there is none."""
+        """Interpolate the bytes if the measured points around are collinear; otherwise None."""
         below = sorted(n for n in self._known if n < clips)[-2:]
         above = sorted(n for n in self._known if n > clips)[:2]
         if not below or not above:
@@ -78,7 +78,7 @@ class BatchBytes:
 
 
 def checkpoint_bytes(stage: Stage) -> int:
-    """One checkpoint with the parts of all processes.
+    """The size in bytes of one checkpoint, including the shards of all processes.
 
     The whole network in fp32, and of what is trained the optimizer's states and the average.
     """
@@ -90,14 +90,14 @@ def checkpoint_bytes(stage: Stage) -> int:
 
 
 def kept_checkpoints(stage: Stage) -> int:
-    """The newest, the older and the named ones, the best, and the one that is being written."""
+    """The most checkpoints on disk: recent, older and named ones, the best, and one in progress."""
     return stage.loop.keep_last + stage.loop.keep_older + len(stage.loop.keep_steps or ()) + 2
 
 
 ZERO_STAGES = (0, 1, 2, 3)
 BACKWARD = 0.5
-"""Part of a step's time in which gradients come. Ours: a backward pass is twice a forward one, and
-losses and a discriminator take their part."""
+"""The fraction of a step spent in the backward pass. Ours: it takes twice as long as the forward
+pass, and the losses and the discriminator take time too."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -114,18 +114,18 @@ class Machines:
     """Bytes a second that a node can send to others. Ours: eight ports of 400 Gbit/s, as nodes of
     eight H100s have."""
     measured_limits: Limits | None = None
-    """In place of the device's assumed limits."""
+    """Measured kernel speeds, which replace those assumed for the device."""
     cpus: Cpus = dataclasses.field(default_factory=Cpus)
     """The CPUs for each GPU."""
 
     @property
     def limits(self) -> Limits:
-        """What single operators reach."""
+        """The speeds that single kernels achieve: measured if known, otherwise assumed."""
         return self.measured_limits or Limits.of(self.device)
 
     @property
     def processes(self) -> int:
-        """One for each GPU."""
+        """The total number of processes, one for each GPU."""
         return self.nodes * self.gpus
 
     @property
@@ -141,7 +141,7 @@ class Machines:
 
 @dataclass(frozen=True, kw_only=True)
 class LevelPlan:
-    """One bucket at one level of activation checkpointing, ``dropped = 0`` and the GAN on."""
+    """A bucket's cost at one activation checkpointing level, with ``dropped = 0`` and the GAN."""
 
     flops: float
     """FLOPs of a micro-batch."""
@@ -152,7 +152,7 @@ class LevelPlan:
 
 @dataclass(frozen=True, kw_only=True)
 class BucketPlan:
-    """One bucket on one GPU."""
+    """The FLOPs and memory of one bucket's micro-batch on one GPU."""
 
     bucket: Bucket
     flops: MicroBatchFlops
@@ -204,7 +204,7 @@ class Plan:
     measured: float | None = None
     """Seconds of a step by ``pvvae plan --measure``, which replace the estimate."""
     optimizer_seconds: float = 0.0
-    """What the optimizers add to AdamW's step, with their communication."""
+    """The optimizers' extra seconds per step compared with AdamW, including communication."""
     workers_key: str = "data.workers"
     """The key of the config that sets ``readers``."""
 
@@ -241,7 +241,7 @@ class Plan:
 
     @property
     def encoded(self) -> float:
-        """Part of a step's FLOPs with which a denoiser's clips, all of one shape, are encoded."""
+        """The fraction of a denoiser step's FLOPs spent encoding clips, all of one shape."""
         flops = self.buckets[0].flops
         return flops.phases.get(ENCODING, 0.0) / flops.total
 
@@ -298,7 +298,7 @@ class Plan:
 
 
 def make_plan(stage: Stage, machines: Machines, *, measured: float | None = None) -> Plan:
-    """Count a stage; ``measured`` is the time of a trial's step on these machines, if known."""
+    """Plan a stage's time and memory; ``measured`` is a trial's seconds per step, if known."""
     helper = stage.text_bytes + (0 if stage.helper is None else FP32 * stage.helper.total)
     by_zero = {zero: _states(stage, zero, machines.processes) for zero in ZERO_STAGES}
     room = {
@@ -355,7 +355,7 @@ def make_plan(stage: Stage, machines: Machines, *, measured: float | None = None
 
 
 def optimizer_seconds(stage: Stage, machines: Machines) -> float:
-    """What the optimizers add to AdamW's step, at the limits of single operators."""
+    """The optimizers' extra seconds per step compared with AdamW, from ``machines.limits``."""
     limits, seconds = machines.limits, 0.0
     for name, (optimizer, network) in stage.optimizers.items():
         _, config = stage.engines[name]
@@ -369,7 +369,7 @@ def optimizer_seconds(stage: Stage, machines: Machines) -> float:
 
 
 def configured_memory(stage: Stage, *, processes: int) -> tuple[int, int]:
-    """Bytes that a process needs on its device and beside it, with the config's own options."""
+    """The bytes that a process needs on its device and on the host, with the config's options."""
     (_, main), *_ = stage.engines.values()
     held, work = _states(stage, main.zero_stage, processes).values(), stage.rehearsal
     peak = max(
@@ -381,7 +381,7 @@ def configured_memory(stage: Stage, *, processes: int) -> tuple[int, int]:
 
 
 def _states(stage: Stage, zero: int, processes: int) -> dict[str, States]:
-    """The first engine at ``zero``, the others as they are configured."""
+    """Each engine's state memory: the first at ZeRO stage ``zero``, the others as configured."""
     found: dict[str, States] = {}
     for name, (sizes, config) in stage.engines.items():
         level = config.zero_stage if found else zero

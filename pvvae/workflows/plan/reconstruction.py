@@ -32,16 +32,16 @@ class RoundTripMemory:
     """Peak bytes of the tensors of one chunk, without the weights."""
 
     per_pixel: float
-    """For each pixel of one frame of the tiles that are computed together."""
+    """Bytes per pixel of frame area, over all tiles in a batch."""
     fixed: int
-    """What does not grow with the frames, such as kernels that are rearranged for a call."""
+    """Bytes independent of the frame size, such as weights that are rearranged for a call."""
 
 
 def measure_round_trip(vae: PredictiveVAE, frames: int, *, context: int) -> RoundTripMemory:
-    """Measure chunks of ``frames`` frames.
+    """Measure the peak memory of encoding and decoding chunks of ``frames`` frames.
 
     Args:
-        vae: on this process's device.
+        vae: the VAE, on this process's device.
         frames: the length of a clip, or of a stream's first chunk.
         context: the number of frames over which a Transformer's cache keeps growing.
     """
@@ -117,7 +117,7 @@ def _dense(tree: Any) -> list[Tensor]:
 # --- Choosing the cuts
 
 MARGIN = 1.4
-"""Memory per byte of tensors. Kernels' workspaces and the allocator's gaps are not tensors."""
+"""The ratio of real memory to tensor bytes, allowing for workspaces and fragmentation."""
 BASE = 2**28
 """Bytes that libraries take once they compute, whatever the size of the frames."""
 CODEC_BYTES = 150
@@ -125,15 +125,16 @@ CODEC_BYTES = 150
 SEARCH_BYTES = 400
 """Host bytes for each pixel that is searched for artefacts, once the network has finished."""
 GENEROUS = 2**14
-"""Bytes for each pixel of a clip that no known VAE needs. If they fit, nothing is measured."""
+"""An upper bound on any known VAE's bytes per clip pixel. If this fits, nothing is measured."""
 OVERLAP = 64
 """Pixels shared by tiles that only save memory; the seams of a CNN fade within this distance."""
 GOOD_SIDE = 256
-"""Smaller tiles spend over half of their work on overlaps, so chunks are shortened first."""
+"""The smallest efficient tile side. Below it, overlaps take over half of the work, so chunks are
+shortened first."""
 BATCHED_PIXELS = {"cpu": 2**15, "cuda": 2**20}
 """Area up to which small tiles are batched. On a CPU, larger batches fall out of the caches."""
 GPU_PASTS = 0.2
-"""Share of a GPU's room for one chunk's pasts of all tiles. Two chunks have some at a time."""
+"""The share of free GPU memory for one chunk's causal caches of all tiles; two chunks' coexist."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -174,8 +175,8 @@ class ReconstructionMemory:
         Shorter chunks are preferred to smaller tiles where they give the same result.
 
         Args:
-            wanted: what is best if memory is plentiful.
-            room: bytes of this process's device.
+            wanted: the preferred cuts if memory is plentiful.
+            room: the available bytes on this process's device.
             shorten: whether chunks may be shorter.
             tile: whether tiles may be introduced or made smaller.
         """

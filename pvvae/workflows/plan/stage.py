@@ -28,7 +28,7 @@ if TYPE_CHECKING:
 
 
 class Rehearsal(Protocol):
-    """Networks without weights, and the work of one micro-batch."""
+    """Runs one micro-batch on meta-device networks, so its FLOPs and memory can be counted."""
 
     @property
     def networks(self) -> list[nn.Module]:
@@ -43,7 +43,7 @@ class Rehearsal(Protocol):
 
 @dataclass(frozen=True, kw_only=True)
 class Stage:
-    """A stage as a plan sees it."""
+    """The facts about a training stage that are needed to plan its time and memory."""
 
     rehearsal: Rehearsal
     """The work of a micro-batch, as the stage is configured."""
@@ -57,9 +57,9 @@ class Stage:
     steps: int
     seed: int
     engines: dict[str, tuple[Sizes, EngineConfig]]
-    """By the name of the network; the first is the one whose ZeRO stage a plan varies."""
+    """Each network's sizes and engine config, by name. A plan varies the first's ZeRO stage."""
     helper: Sizes | None
-    """A frozen fp32 network."""
+    """The parameter counts of the frozen fp32 network, such as LPIPS, if there is one."""
     gan_steps: int
     """Steps with the discriminator."""
     adaptive: bool
@@ -97,7 +97,7 @@ def stage_of(
     grid: tuple[int, int, int] | None = None,
     stored: StoredClips | None = None,
 ) -> Stage:
-    """The stage of a config.
+    """Summarise a training config as a :class:`Stage` for planning.
 
     Args:
         config: the stage's config.

@@ -19,7 +19,7 @@ GATHERED = 1_000_000_000
 
 @dataclass(frozen=True)
 class Sizes:
-    """Elements of one network."""
+    """The parameter counts of one network."""
 
     trainable: int
     frozen: int
@@ -48,12 +48,12 @@ class Sizes:
 
 @dataclass(frozen=True)
 class States:
-    """Bytes of one process."""
+    """The bytes that one process holds for a network's weights, gradients and optimizer."""
 
     weights: int
     gradients: int
     optimizer: int
-    """Its states and temporary tensors, and the fp32 weights wherever those are kept apart."""
+    """The optimizer's states and temporary tensors, and any separate fp32 master weights."""
     average: int
     host: int
     """Bytes in CPU memory, where ``offload`` keeps the optimizer's share."""
@@ -66,7 +66,7 @@ class States:
 
 
 def states(sizes: Sizes, config: EngineConfig, *, stage: int, processes: int) -> States:
-    """What the engine of a network holds towards the end of the backward pass.
+    """The memory that a network's engine holds near the end of the backward pass.
 
     Args:
         sizes: the network's parameter counts.
@@ -90,7 +90,7 @@ def states(sizes: Sizes, config: EngineConfig, *, stage: int, processes: int) ->
 
 
 def weight_bytes(config: EngineConfig) -> int:
-    """Bytes of one element of the network itself."""
+    """The bytes per parameter at the engine's precision."""
     return 2 if config.precision == "bf16" else FP32
 
 
@@ -115,7 +115,7 @@ def _optimizer(sizes: Sizes, shard: int, width: int, stage: int) -> int:
 
 
 def _host(sizes: Sizes, shard: int, width: int, stage: int) -> int:
-    """The moments, fp32 weights and gradients, and what DeepSpeed keeps there on their way."""
+    """Offloaded bytes on the CPU: moments, fp32 weights, gradients and DeepSpeed's buffers."""
     if stage == 3:
         return (sizes.moments + 3) * FP32 * shard  # gradients as they are summed, and as used
     return ((sizes.moments + 2) * FP32 + width) * shard  # weights as they go back

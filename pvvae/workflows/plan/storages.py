@@ -21,7 +21,7 @@ class _Known:
             self.meet(tensor.untyped_storage())
 
     def meet(self, storage: torch.UntypedStorage) -> bool:
-        """Whether it is seen for the first time."""
+        """Record a storage, and return whether it is new."""
         key = storage._cdata
         if key in self._keys:
             return False
@@ -39,7 +39,7 @@ class SavedActivations:
         self.bytes = 0
 
     def counting(self) -> AbstractContextManager[Any]:
-        """Count what is saved inside."""
+        """A context in which the tensors that autograd saves are counted."""
         return saved_tensors_hooks(self._pack, lambda saved: saved)
 
     def _pack(self, tensor: Tensor) -> Tensor:
@@ -50,7 +50,7 @@ class SavedActivations:
 
 
 class LiveStorages(TorchDispatchMode):  # type: ignore[no-untyped-call]
-    """While active, follows every storage that an operator makes, from birth to death."""
+    """While active, tracks the current and peak bytes of the storages that operators allocate."""
 
     def __init__(self, parameters: Iterable[Tensor] = ()) -> None:
         """``parameters`` exist already, and are not counted."""
@@ -74,7 +74,7 @@ class LiveStorages(TorchDispatchMode):  # type: ignore[no-untyped-call]
         return out
 
     def compute(self, func: Any, args: tuple[Any, ...], kwargs: dict[str, Any]) -> Any:
-        """What the operator returns."""
+        """Run the operator and return its result."""
         return func(*args, **kwargs)
 
     def _born(self, storage: torch.UntypedStorage) -> None:

@@ -276,7 +276,7 @@ KINDS = {
     "network": "network",
     "weight": "fp32 weights",
 }
-"""What an engine says it holds, and its column; an optimizer's states keep their names."""
+"""Column titles for the kinds of tensor that an engine holds; optimizer states keep their names."""
 
 
 def dry_run_text(found: DryRun, *, title: str, processes: int) -> str:

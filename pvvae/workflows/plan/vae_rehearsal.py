@@ -131,5 +131,5 @@ def rehearse_recomputing(network: nn.Module, config: EngineConfig) -> None:
 
 
 def dtype_of(config: EngineConfig) -> torch.dtype:
-    """What an engine computes in."""
+    """The dtype in which an engine computes."""
     return torch.bfloat16 if config.precision == "bf16" else torch.float32

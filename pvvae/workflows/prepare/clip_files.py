@@ -16,7 +16,7 @@ from pvvae.run.progress import say
 from pvvae.workflows.prepare.sources import Source, iterate_pictures, told, tree_of
 
 VIDEOS, FOLDERS, ARRAYS = "videos", "folders of frames", ".npy clips"
-"""The kinds, as messages call them."""
+"""The names of the three clip formats, as used in messages."""
 
 
 def find_clip_files(folder: Path) -> tuple[str, list[Source]]:
@@ -68,7 +68,7 @@ def find_clip_files(folder: Path) -> tuple[str, list[Source]]:
 
 
 def is_lossless(source: Source) -> bool:
-    """Whether the pixels are those that were computed, not what a codec made of them."""
+    """Whether a clip is stored in a lossless format, judging by its file suffixes."""
     if source.path.is_dir():
         lossy = (".jpg", ".jpeg", ".webp", ".gif", ".avif")  # WebP can be either
         return not any(path.suffix.lower() in lossy for path in frames_in_folder(source.path))
@@ -89,7 +89,7 @@ def known_length(source: Source) -> int | None:
 
 
 def clip_length(source: Source) -> int:
-    """Number of frames; of videos whose container does not count them, by decoding all.
+    """The number of frames. A video whose container does not state it is decoded in full.
 
     Raises:
         ConfigError: if the source cannot be read.

@@ -24,7 +24,7 @@ from pvvae.workflows.prepare.workers import work_off
 # --- File locks
 
 LOCK = ".preparing"
-"""In the output folder while a command is at work there."""
+"""The name of the lock file that exists in the output folder while it is being prepared."""
 
 
 @contextmanager
@@ -51,7 +51,7 @@ def folder_lock(out: Path, *, shared: bool = False) -> Iterator[None]:
 
 @contextmanager
 def unit_lock(path: Path, *, wait: bool) -> Iterator[bool]:
-    """Yield whether this process may write the unit; always, if it may ``wait`` for that."""
+    """Lock a unit and yield whether that succeeded. With ``wait``, block until it does."""
     with path.open("a") as file:
         is_free = True
         try:
@@ -105,7 +105,7 @@ def read_headers_of_all(
     out: Path,
     part: tuple[int, int],
 ) -> list[Header]:
-    """The result of ``read_headers``, though other calls read some of them.
+    """Like ``read_headers``, but share the reading with other commands that pack ``out``.
 
     How the work is divided follows from all headers, so each call needs them. It reads its share
     first, then what no other has read by then, and waits for none: the others may not have begun.
@@ -115,7 +115,7 @@ def read_headers_of_all(
         settings: the settings of the pack.
         processes: number of worker processes; 0 reads in this process.
         check: whether videos will be decoded, or their containers trusted.
-        out: the folder to be packed; what was read lies beside it until :func:`forget_headers`.
+        out: the folder to be packed; headers are cached beside it until :func:`forget_headers`.
         part: (k, n) of the k-th of n calls, counted from 1.
     """
     jobs = header_jobs(sources)
@@ -146,7 +146,7 @@ def read_headers_of_all(
 
 
 def forget_headers(out: Path) -> None:
-    """Remove what calls have kept for each other, once all clips are in place."""
+    """Delete the headers that cooperating commands have cached, once the pack is complete."""
     shutil.rmtree(_folder(out), ignore_errors=True)
 
 
@@ -156,13 +156,13 @@ def _folder(out: Path) -> Path:
 
 
 def _own_first(jobs: Sequence[SourcesFrom], k: int, n: int) -> list[SourcesFrom]:
-    """The share of the k-th of n calls, then those of the next ones, from their ends."""
+    """Order the jobs for the k-th of n calls: its own first, then each other's in reverse."""
     others = [job for i in range(k, k + n - 1) for job in reversed(jobs[i % n :: n])]
     return [*jobs[k - 1 :: n], *others]
 
 
 def _state(path: Path) -> tuple[int, int] | None:
-    """What changes when a file does."""
+    """A file's size and modification time, to detect changes; None if it is inaccessible."""
     try:
         facts = os.stat(path)
     except OSError:
@@ -171,7 +171,7 @@ def _state(path: Path) -> tuple[int, int] | None:
 
 
 def _plain(header: Header) -> dict[str, Any]:
-    """A header without what is known of its source beforehand."""
+    """Convert a header to JSON data, omitting the source fields that every call already has."""
     source = header.source
     known = {name: value for name, value in vars(header).items() if name != "source"}
     listing = source.listing and asdict(source.listing)

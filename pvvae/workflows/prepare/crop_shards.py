@@ -19,11 +19,11 @@ from pvvae.distributed.collectives import alive
 from pvvae.files import write_text
 
 CLIPS_PER_SHARD = 256
-"""As when videos are packed."""
+"""The maximum number of clips in a tar, equal to the default for packing videos."""
 
 
 def crop_parts(clips: HeldOutClips, folder: Path) -> dict[Path, range]:
-    """The clips of each tar."""
+    """Map the path of each tar to the range of clip indices that it will hold."""
     numbers = range(len(clips))
     return {
         folder / f"{number:05d}.tar": numbers[first : first + CLIPS_PER_SHARD]

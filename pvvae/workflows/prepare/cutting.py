@@ -55,7 +55,7 @@ class ShotFile:
         self._reformatter = VideoReformatter()
         self.frames = 0
         self.height = self.width = 0
-        """Rows and columns, even as 4:2:0 wants them: an odd last one is cut off."""
+        """The frame size, rounded down to even numbers as 4:2:0 chroma requires."""
 
     def add(self, frame: Frames) -> None:
         """Append a frame (H, W, 3)."""
@@ -100,17 +100,17 @@ class Cutting:
         self.thumbnails = Thumbnails(every=1 if is_held_out else window_step(fps))
         self.source, self.settings, self.fps = source, settings, fps
         self.frames = 0
-        """Frames in all; 0 if it was given up at the first one."""
+        """The source's number of frames; 0 if it was rejected at its first frame."""
         self.height = self.width = 0
-        """The size that frames are seen at."""
+        """The source's displayed frame size, before resizing."""
         self.cuts: list[int] = []
         """First frames of new shots, if they were looked for."""
         self.looks: list[int] = []
-        """How the first frame of each clip looks; of a file, that of each shot."""
+        """The perceptual hash of each clip's first frame, or each shot's for whole files."""
         self.reasons: list[str] = []
         """Why the source, or a part of it, gives no clip."""
         self.flaws = FlawFinder()
-        """Sees the frames that go into clips."""
+        """Detects black bars and repeats in the frames that go into clips."""
         self._is_enough = False
         """Whether frames that are left are only decoded and counted."""
         self._timed: NDArray[np.int64] | None = None
@@ -149,7 +149,7 @@ class Cutting:
         return resize_short_side(frame, self.settings.stored_side(min(frame.shape[:2])))
 
     def kept(self) -> Iterator[tuple[int, Frames, bool]]:
-        """Number, pixels, and whether a shot begins there, of each frame at the settings' rate.
+        """Yield (index, pixels, starts a new shot) for each frame kept at the target rate.
 
         A frame comes several times where a video of variable rate shows it for longer.
 
@@ -211,7 +211,7 @@ class Cutting:
         return self.settings.reach(self.fps)
 
     def _frames(self) -> Iterator[tuple[int, Frames, bool]]:
-        """Number, pixels, and whether a shot begins there; none of a source that is too small."""
+        """Yield (index, pixels, starts a new shot) per frame, unless frames are too small."""
         frames = iterate_source(self.source, lambda: not self._is_enough)
         found: Iterator[tuple[Frames | None, bool]] = zip(frames, repeat(False), strict=False)
         if self.settings.drop_cuts and not self.source.is_image:
@@ -237,7 +237,7 @@ class Cutting:
         return list(pairwise(edges))
 
     def end(self) -> None:
-        """Note what was too short, once all has been read."""
+        """After reading, record in ``reasons`` if frames are too small or shots too short."""
         if not self.frames:
             least = self.settings.smallest_side
             self.reasons.append(
@@ -260,8 +260,8 @@ class Cutting:
 # --- Storage formats
 
 LONGEST = 300
-"""Frames of a video that is encoded anew. Ours: all of it is read to take a clip from it, and at
-256 rows that is a megabyte or two."""
+"""The maximum number of frames in a re-encoded video. Ours: the whole file is read to take a clip
+from it, and at 256 rows that is a megabyte or two."""
 
 
 class Stored(NamedTuple):
@@ -269,7 +269,7 @@ class Stored(NamedTuple):
 
     extension: str
     data: bytes | Path
-    """A path is that of a file to be copied. Empty if it was stored before."""
+    """The bytes, or the path of a file to copy. Empty if the file was already stored."""
     height: int
     width: int
     shots: tuple[tuple[int, int], ...]
@@ -307,7 +307,7 @@ def _arrays(cutting: Cutting) -> Iterator[Stored]:
 
 
 def _array_shots(cutting: Cutting) -> Iterator[Stored]:
-    """Each shot at its own size. An array in a tar is read whole, so shots cannot share one."""
+    """Yield each shot as its own unresized array, since an array in a tar is read whole."""
     frames = read_array(cutting.source.path)[cutting.source.start :]
     for start, length in cutting.shots():
         yield _as_array(np.ascontiguousarray(frames[start : start + length]), start)
@@ -329,7 +329,7 @@ def _files(cutting: Cutting, *, again: bool) -> Iterator[Stored]:
 
 
 def _videos(cutting: Cutting) -> Iterator[Stored]:
-    """Every shot, in pieces; a piece that is too short for a clip is left out."""
+    """Re-encode each shot as one or more H.264 files, dropping those too short for a clip."""
     settings, begin = cutting.settings, 0
     file: ShotFile | None = None
     most = max(LONGEST, settings.span)

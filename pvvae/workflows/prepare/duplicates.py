@@ -27,17 +27,17 @@ from pvvae.workflows.prepare.records import Identity, SourceRecord
 SIDE = 4
 """Rows and columns of a thumbnail."""
 NEAR_LEVELS = 3.0
-"""Root mean square of the levels by which matching windows may differ."""
+"""The largest RMS difference between two matching windows, in 8-bit luminance levels."""
 MOTION = 1.0
-"""Root mean square of the changes within a window, below which it shows too little to be told."""
+"""The smallest RMS change within a window, in luminance levels, that counts as motion."""
 RESIDUAL = 0.5
-"""Share of those changes by which the other window's may differ."""
+"""The largest difference in motion between matching windows, as a fraction of the motion."""
 CLEAR, ENOUGH = 0.3, 3
-"""Fewer than ``ENOUGH`` windows only prove a copy if one of them is within this smaller share."""
+"""A match is certain with ``ENOUGH`` windows, or with one whose residual is at most ``CLEAR``."""
 SPEEDS = (1.0, 0.8, 1.2)
 """Playback speeds at which excerpts are sought. They cover changes among 24, 25 and 30 fps."""
 MANY = 2000
-"""Held-out videos beyond which only the first speed is tried. Ours: each costs as much again."""
+"""With more held-out videos, only the first speed is tried. Ours: each speed repeats the work."""
 NOISE = 1.0
 """Root mean square of the changes that strong compression causes."""
 STILL = 2
@@ -61,7 +61,7 @@ class Overlap(NamedTuple):
 
 
 def window_step(fps: float) -> int:
-    """Frames from one thumbnail of a window to the next."""
+    """The number of frames between a window's thumbnails: about a third of a second."""
     return max(round((fps or 24) / 3), 1)
 
 
@@ -73,13 +73,13 @@ class Thumbnails:
         self.every, self._data = every, bytearray()
 
     def add(self, at: int, frame: Frames) -> None:
-        """See frame number ``at``. Nothing is kept after a gap."""
+        """Store a thumbnail of frame ``at`` if one is due. None are stored after a gap."""
         if at == self.every * (len(self._data) // SIDE**2):
             small = Image.fromarray(frame).convert("L").resize((SIDE, SIDE), Image.Resampling.BOX)
             self._data += small.tobytes()
 
     def text(self) -> str:
-        """All of them, for a record; empty for a single one, which shows no motion."""
+        """The thumbnails in base64; empty if there is only one, which shows no motion."""
         return base64.b64encode(self._data).decode() if len(self._data) > SIDE**2 else ""
 
 
@@ -119,7 +119,7 @@ def overlaps(
 
 
 def moves_alike(one: SourceRecord, other: SourceRecord) -> bool | None:
-    """Whether two sources that look the same are copies, or takes by a fixed camera.
+    """Whether two similar-looking sources also move alike, as copies do and retakes do not.
 
     None if too little moves, or was seen, to tell. Images and still videos have only their looks.
     """
@@ -167,7 +167,7 @@ def _batches(
 
 
 def _per_step(record: SourceRecord) -> int:
-    """Thumbnails from one of a window to the next."""
+    """The stride between a window's entries, counted in this record's stored thumbnails."""
     return max(window_step(record.fps) // max(record.thumbnail_every, 1), 1)
 
 
@@ -196,21 +196,21 @@ def _change(windows: Windows) -> NDArray[np.float32]:
 # --- Perceptual hashes
 
 FLAT = 8
-"""Levels of luminance that a frame has to span to have a look. Ours: black frames are all alike."""
+"""The luminance range that a frame needs to be hashed. Ours: black frames are all alike."""
 NEAR_BITS = 6
-"""Bits that looks of one frame may differ in, on average. Ours: encoding three sample videos with
-120 rows at CRF 35 changes 2 of them, 6 at most; frames of different videos differ in 22 or more."""
+"""The largest mean Hamming distance of matching hashes. Ours: encoding three sample videos with 120
+rows at CRF 35 changes 2 of them, 6 at most; frames of different videos differ in 22 or more."""
 BANDS = 4
-"""Number of parts of a look. Only looks that agree in a whole part are compared."""
+"""The number of bands in a hash. Only hashes that agree in a whole band are compared."""
 COMPARED = 16
-"""Sources of one look whose motion is compared. Ours: a fixed camera may have thousands."""
+"""How many similar sources are compared by motion. Ours: a fixed camera may have thousands."""
 
 Looks = tuple[int, ...]
-"""Looks of a source: of its first clip, one in the middle, and the last; 0 for a flat frame."""
+"""Perceptual hashes of a source's first, middle and last clip; 0 for a flat frame."""
 
 
 def look(frame: Frames) -> int:
-    """The look of a frame (H, W, 3); 0 if it is flat."""
+    """The perceptual (difference) hash of a frame (H, W, 3); 0 if the frame is flat."""
     small = Image.fromarray(frame).convert("L").resize((9, 8), Image.Resampling.BOX)
     levels = np.asarray(small, np.int16)
     if np.ptp(levels) < FLAT:
@@ -219,7 +219,7 @@ def look(frame: Frames) -> int:
 
 
 def mirrored(look: int) -> int:
-    """The look of a frame's mirror image, but for fields of equal luminance; 0 stays."""
+    """The hash of the mirrored frame, exact unless adjacent cells tie in luminance; 0 stays 0."""
     if not look:
         return 0
     rises = np.unpackbits(np.frombuffer((look << 1).to_bytes(8, "big"), np.uint8)).reshape(8, 8)
@@ -228,25 +228,25 @@ def mirrored(look: int) -> int:
 
 
 def ends_and_middle(looks: Sequence[int]) -> Looks:
-    """The three looks that a source is known by; fewer if it has fewer clips."""
+    """Select the first, middle and last perceptual hash; fewer if there are fewer clips."""
     places = {0, len(looks) // 2, len(looks) - 1} if looks else ()
     return tuple(looks[i] for i in sorted(places))
 
 
 class KnownLooks:
-    """An index of sources by their looks. A source with only flat frames never matches."""
+    """An index of sources by perceptual hash. A source with only flat frames never matches."""
 
     def __init__(self) -> None:
-        """None is known yet."""
+        """Start with an empty index."""
         self._sources: dict[tuple[int, int, int], list[tuple[str, Looks]]] = {}
 
     def add(self, name: str, looks: Looks) -> None:
-        """Know one more source."""
+        """Add a source to the index."""
         for key in _keys(looks):
             self._sources.setdefault(key, []).append((name, looks))
 
     def like(self, looks: Looks) -> list[str]:
-        """Names of the first sources that look the same."""
+        """The names of up to ``COMPARED`` sources whose hashes are close to ``looks``."""
         found: dict[str, None] = {}
         for name, other in (one for key in _keys(looks) for one in self._sources.get(key, ())):
             if name not in found and _near(looks, other):
@@ -259,7 +259,7 @@ class KnownLooks:
 def alike(
     looks: Iterable[tuple[str, Looks]], records: Mapping[str, SourceRecord] | None = None
 ) -> list[tuple[str, ...]]:
-    """Names of sources that look the same, together, in the order that they came in.
+    """Group the names of sources with similar perceptual hashes, in input order.
 
     Those whose ``records`` show different motion stay apart.
     """
@@ -281,7 +281,7 @@ def alike(
 
 
 def _keys(looks: Looks) -> list[tuple[int, int, int]]:
-    """What a source is found by: parts of its looks, and their places.
+    """A source's index keys: (hash position, band, bits) for each non-zero band of its hashes.
 
     Black bars have none, or each video with bars would be compared with all others.
     """

@@ -39,11 +39,11 @@ class Growth:
     """How the sources relate to those that were packed before."""
 
     headers: dict[str, Header]
-    """By name. Unchanged parts of a file that has grown have the content key that they had."""
+    """Headers by source name. Unchanged parts of a grown file keep their old content key."""
     trained: frozenset[str]
-    """Contents that belong in training. A file that has changed keeps the side of its name."""
+    """Content keys of the training split. A changed file stays in the split that it was in."""
     measured: frozenset[str]
-    """Contents that belong to the held-out side."""
+    """Content keys of the held-out split."""
     changed: tuple[str, ...]
     """Names whose content is new."""
     gone: tuple[str, ...]
@@ -51,7 +51,7 @@ class Growth:
     is_divided: bool
     """Whether a source is the single video whose end was held out."""
     is_same_set: bool
-    """Whether any source is known by its content, on either side."""
+    """Whether the content of any source was packed before, in either split."""
 
     def notes(self) -> list[str]:
         """Lines about sources that have changed or are gone."""

@@ -29,7 +29,7 @@ from pvvae.workflows.prepare.sources import Source, iterate_source, reason_of
 # --- The easiest crop of a clip
 
 LARGER = 2
-"""A crop's sides over those that are trained on, so that packing resizes it as any other video."""
+"""The ratio of crop size to training size, so that packing resizes a crop like any video."""
 ZOOMS = (1, 2, 4)
 EASY = 0.5
 """Ease at which the search for a better crop or clip ends. Ours: even under AdamW, such clips
@@ -67,16 +67,16 @@ class MovingClip:
 
     @cached_property
     def motion(self) -> float:
-        """Deviation from its mean frame, in levels."""
+        """The RMS deviation of the clip from its mean frame, in 8-bit levels."""
         return float(np.sqrt(self.coarse.var(axis=0).mean()))
 
     @cached_property
     def ease(self) -> float:
-        """The lowest score of a rough copy, at the training size."""
+        """How easy the clip is to learn: its lowest ``rough_recall`` score at training size."""
         return min(rough_recall(_reduced(self.frames, LARGER)))
 
     def distance(self, other: "MovingClip") -> float:
-        """Deviation from another clip in levels, or that of their beginnings if it is smaller.
+        """The RMS distance to another clip in levels, or of their first frames if smaller.
 
         It is 0 if they share a frame.
         """
@@ -119,7 +119,7 @@ def _busiest_box(
 
 
 def _with_contrast(clip: MovingClip) -> MovingClip:
-    """A faint clip with its levels stretched as far as they fit; any other clip as it is."""
+    """Stretch the contrast of a low-contrast clip; return any other clip unchanged."""
     small = _reduced(clip.frames, LARGER).astype(np.float32)
     contrast = float(np.sqrt(small.var(axis=(0, 1, 2)).mean()))
     if contrast * LEAST_GAIN > CONTRAST:
@@ -135,7 +135,7 @@ def _with_contrast(clip: MovingClip) -> MovingClip:
 
 
 def _reduced(frames: Frames, factor: int) -> Frames:
-    """The means of squares of ``factor`` pixels."""
+    """Downscale frames by averaging blocks of ``factor`` x ``factor`` pixels."""
     return np.stack([np.asarray(Image.fromarray(frame).reduce(factor)) for frame in frames])
 
 
@@ -215,7 +215,7 @@ def _search(
 
 
 def _spread(count: int) -> list[int]:
-    """All numbers below ``count``, in an order whose every beginning covers the range evenly."""
+    """All numbers below ``count``, ordered so that every prefix covers the range evenly."""
     bits = (count - 1).bit_length()
     halvings = (int(f"{number:0{bits}b}"[::-1], 2) for number in range(2**bits))
     return list(dict.fromkeys(place * count >> bits for place in halvings))
@@ -253,18 +253,18 @@ class PickedClips:
     """The clips to memorise, as stage pick_clips stores them for the overfitting test's verdict."""
 
     origins: dict[str, str]
-    """By the name of its class, where each is from."""
+    """The origin of each clip, by its class name."""
     frames: Frames
     """(N, T, H, W, 3), in that order: decoded from the source files, and never compressed again."""
 
     def write(self, run: Path) -> None:
-        """Keep them in a run folder."""
+        """Save the clips and their origins in a run folder."""
         write_array(run / FRAMES, self.frames)
         write_json(run / ORIGINS, {**formats.stamp(), "origins": list(self.origins.items())})
 
     @classmethod
     def read(cls, run: Path) -> "PickedClips":
-        """Those of a run of pick_clips; ConfigError if it lacks them."""
+        """Load the clips from a run of pick_clips; raise ConfigError if it lacks them."""
         origins = formats.check(read_object(run / ORIGINS), run / ORIGINS)["origins"]
         try:
             return cls(dict(origins), np.load(run / FRAMES))

@@ -76,7 +76,7 @@ def store_rows(file: IO[bytes], samples: Iterable[Sample]) -> Mapping[str, Parts
 
 @dataclass(frozen=True)
 class _StoredColumn:
-    """Arrays that lie in a file."""
+    """An index column that is stored in a file as several arrays, and read one at a time."""
 
     file: IO[bytes]
     begins: list[int]
@@ -88,7 +88,7 @@ class _StoredColumn:
 
 
 def fingerprint(sources: Mapping[Identity, Source], copies: Mapping[Identity, str]) -> str:
-    """A digest of what sources hold, what they are called, their labels, and their copies.
+    """A digest of the sources' contents, names and labels, and of which are held-out copies.
 
     Args:
         sources: all sources of a folder.
@@ -204,7 +204,7 @@ class FolderPacker:
         *,
         is_same_set: bool = False,
     ) -> None:
-        """Look at what is there; nothing is written.
+        """Inspect the folder and plan the remaining work, without writing anything.
 
         Args:
             out: the folder.
@@ -243,7 +243,7 @@ class FolderPacker:
         self.sources = dict(zip(identities, sources, strict=True))
         self._clips = {i: header.clips for i, header in zip(identities, headers, strict=True)}
         self.copies = {i: name for i, name in copies.items() if i in self.sources}
-        """Sources that the index lacks: each looks like the held-out one that is named."""
+        """Maps each source excluded from the index to the held-out source that it copies."""
         if self._known and not is_same_set and self.sources.keys().isdisjoint(self._known):
             why = f", or {renewed[0]} has changed since it was packed" if renewed else ""
             raise ConfigError(
@@ -269,7 +269,7 @@ class FolderPacker:
             write_json(self._rest / SETTINGS, self.settings.plain() | formats.stamp(), shared=True)
 
     def gather(self) -> None:
-        """Take in the units that have been written since this was made.
+        """Register the units that were written since this packer was created.
 
         Raises:
             ConfigError: if one has vanished.
@@ -285,7 +285,7 @@ class FolderPacker:
         return {work.done.name for work in self.works} <= names_in(self._rest)
 
     def claim(self) -> bool:
-        """Whether this call, of several that share the work, is the one to put all in place."""
+        """Try to become the one cooperating call that finishes the pack; True on success."""
         try:
             (self._rest / LAST).mkdir()
         except (FileExistsError, FileNotFoundError):  # another is at it, or has done it
@@ -302,7 +302,7 @@ class FolderPacker:
             self.copies, self.is_done = copies, False
 
     def finish(self, classes: tuple[str, ...]) -> None:
-        """Put the tars in place, then the records, then the index; a kill between them is mended.
+        """Move the tars in, then write the records and the index. Safe to rerun if killed.
 
         Args:
             classes: names of the labels.
@@ -324,7 +324,7 @@ class FolderPacker:
             shutil.rmtree(self._rest)
 
     def first_reason(self) -> str | None:
-        """Why the first source gives no clip, if none gives any."""
+        """The first source's rejection reason if no source gave a clip; otherwise None."""
         reason = None
         for record in self.records():
             if record.clips and record.identity in self.sources:
@@ -333,19 +333,19 @@ class FolderPacker:
         return reason or "there is none"
 
     def records(self) -> Iterator[SourceRecord]:
-        """What reading each source showed, those in place first."""
+        """Yield the record of every source that was read, previously packed ones first."""
         for unit, _ in self._units():
             yield from unit.sources
 
     def abandon(self) -> None:
-        """Leave nothing behind that would be in the way of another pack."""
+        """Delete the unfinished work of a folder without an index, so it can be reused."""
         if not self._is_indexed:
             shutil.rmtree(self._rest, ignore_errors=True)
             with suppress(OSError):  # other files are in it
                 self.out.rmdir()
 
     def _check_folder(self) -> dict[str, Any] | None:
-        """Refuse a folder with other shards; its index, if it has one."""
+        """Refuse a folder that holds another pack, and return its index if it has one."""
         index = read_index(self.out / PACKED_INDEX)
         begun, first = self._rest / SETTINGS, next(read_units(self.out / RECORDS), None)
         anew = f"delete the folder {self.out} and repeat the command"
@@ -379,7 +379,7 @@ class FolderPacker:
         return index
 
     def _identities(self, sources: Sequence[Source], headers: Sequence[Header]) -> list[Identity]:
-        """What each source is known by. One that only has another label takes over its record."""
+        """Each source's (content key, label). A relabelled source keeps its old identity."""
         seen: Counter[Identity] = Counter()
         own = []
         for source, header in zip(sources, headers, strict=True):
@@ -447,7 +447,7 @@ class FolderPacker:
         return [r for r in self._damaged[place].sources if r.identity in self.sources]
 
     def _repairs(self) -> Iterator[UnitWork]:
-        """Units that have lost a tar, with the names and labels that give the same bytes."""
+        """Yield jobs that rewrite units with lost tars, using their old names and labels."""
         for place, unit in self._damaged.items():
             clips = [clip for record in unit.sources for clip in record.clips]
             records = self._wanted_of(place)
@@ -505,7 +505,7 @@ class FolderPacker:
         ]
 
     def _sizes(self, identities: Sequence[Identity]) -> list[int]:
-        """A guess at what each adds to a tar: a file that is stored whole is there once."""
+        """Estimate the samples that each source adds; a file stored whole counts only once."""
         files = [self.sources[identity].whole for identity in identities]
         return [
             0 if self.settings.store == "file" and i and files[i] == files[i - 1] else clips
@@ -530,7 +530,7 @@ class FolderPacker:
             yield unit, _even(size, most)
 
     def _units(self) -> Iterator[tuple[Unit, Path | None]]:
-        """All units, those in place first, and the file of each that is not in place."""
+        """Yield all units, older ones first, each with its record file if still unmoved."""
         again = {_place_of(path): path for path in self._finished}
         for place, unit in enumerate(read_units(self.out / RECORDS)):
             path = again.get(place)
@@ -540,7 +540,7 @@ class FolderPacker:
                 yield next(read_units(path)), path
 
     def _gathered(self) -> Iterator[Unit]:
-        """All units, with their tars under the names that they keep."""
+        """Move new tars to their final names, and yield every unit with updated records."""
         names = self._final_names(self._finished)
         for unit, path in self._units():
             shards = list(unit.shards)
@@ -571,5 +571,5 @@ def _place_of(path: Path) -> int | None:
 
 
 def _even(size: int, most: int) -> int:
-    """Clips of each of the fewest tars that take ``size``, so that none is left nearly empty."""
+    """The clips per tar that spread ``size`` clips evenly over tars of at most ``most``."""
     return -(-size // max(-(-size // most), 1)) or 1

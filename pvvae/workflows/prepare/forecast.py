@@ -23,7 +23,7 @@ VIDEO_MARGIN = 3
 
 @dataclass(frozen=True)
 class Forecast:
-    """What is still to be written."""
+    """An estimate of the disk space that the remaining sources will need."""
 
     units: Sequence[Sequence[Header]]
     """The sources that are left to read; those that share their tars are together."""

@@ -81,7 +81,7 @@ def _files(source: Source) -> Iterable[Path]:
 # --- Reading headers
 
 SourcesFrom = tuple[int, Sequence[Source]]
-"""Some sources, and the place of the first among all."""
+"""A job: the index of its first source in the full list, and its sources."""
 AT_ONCE = 64
 """Sources in one job of a worker process. Ours: they take some tenths of a second."""
 
@@ -90,21 +90,21 @@ DIGITS = 16
 has a collision, and colliding sources are told apart by a number."""
 
 BEYOND = 1.0
-"""Seconds by which a part must reach beyond its file for the file to be that part, cut out before.
-Kinetics' copies have such files, called by their video alone. Ours: tables round by less."""
+"""If a listed segment ends this many seconds past its file, the file counts as already trimmed.
+Copies of Kinetics have such files, named only by video ID. Ours: tables round by less."""
 LONGER = 1.5
-"""Length of such a file by that of the part, at most. Ours: Kinetics' validation clips on Academic
-Torrents last 12 seconds instead of 10."""
+"""The largest length of a trimmed file relative to its segment. Ours: Kinetics' validation clips on
+Academic Torrents last 12 seconds instead of 10."""
 
 
 @dataclass(frozen=True)
 class Header:
-    """What is known of a source beforehand."""
+    """The facts about a source that are available without decoding it."""
 
     source: Source
-    """The source; a part that was said in seconds is in frames, and its listing has been read."""
+    """The source, with times converted from seconds to frames and any listing filled in."""
     content: str
-    """Equal for equal content."""
+    """The content key: a digest that is equal for sources with equal content."""
     clips: int
     """A guess at the clips that it will give."""
     frames: int
@@ -114,7 +114,7 @@ class Header:
     size: tuple[int, int] = (0, 0)
     """Rows and columns of a video's frames or an image, as stored."""
     fps: float = 0.0
-    """0 for images, arrays and folders."""
+    """The frame rate; 0 for images, arrays and folders."""
 
 
 def read_headers(
@@ -124,7 +124,7 @@ def read_headers(
     processes: int,
     check: Check = "frames",
 ) -> list[Header]:
-    """The headers of all sources, in their order; read by ``processes`` beside this one, or here.
+    """Read all sources' headers in order, with ``processes`` workers (0 uses this process).
 
     Where ``check`` is "headers", sources get their listings.
     """
@@ -145,7 +145,7 @@ def header_jobs(sources: Sequence[Source]) -> list[SourcesFrom]:
 def read_job(
     settings: PackSettings, check: Check, job: SourcesFrom, at: Callable[[int], None]
 ) -> list[Header]:
-    """The headers of some sources, as ``work_off`` has them read."""
+    """Read the headers of one job's sources; the worker function for ``work_off``."""
     return [_header(source, settings, check) for source in job[1]]
 
 
@@ -201,7 +201,7 @@ def _in_frames(source: Source, seconds: tuple[float, float | None], known: "_Len
 
 
 def _is_trimmed(length: float, start: float, end: float, *, beyond: float) -> bool:
-    """Whether a file of this length is the part from ``start`` to ``end``, and not its film.
+    """Whether a file of this length is already trimmed to the segment ``start`` to ``end``.
 
     Either it ends long before ``end``, or it is much nearer to the part's length than to ``end``.
     """
@@ -215,7 +215,7 @@ def _key(source: Source) -> str:
 
 
 class _Length(NamedTuple):
-    """What a container says of its length, and of its frames."""
+    """A source's frame count, frame rate and frame size, according to its container."""
 
     frames: int
     fps: float

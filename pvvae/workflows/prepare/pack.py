@@ -89,7 +89,7 @@ def pack(
 
     Args:
         source: a folder or a table in any layout that is known, or sources found otherwise.
-        held_out_fraction: part of the videos. None is the split that the data set itself has, or a
+        held_out_fraction: the share of videos to hold out. None is the data set's own split, or a
             tenth; of a single video, its last tenth.
         drop_copies: leave out of training what looks like a held-out video or image, unless the
             data set itself says what is held out.
@@ -106,10 +106,10 @@ def pack(
         part: (k, n) for the k-th of n calls, counted from 1, that share the work, maybe on machines
             of their own; whichever ends last puts all in place. How the work is divided follows
             from the headers of all sources, which they read together.
-        listed: what ``source`` is known to hold, which saves listing it again.
+        listed: the sources already found in ``source``, which saves listing it again.
         on_headers: called with what is known of all sources before any is decoded or a clip
             written; what it raises ends the call.
-        on_forecast: called with what is left to write, once it is known to fit on the disk.
+        on_forecast: called with the estimate of the size, once it is known to fit on the disk.
         on_progress: called with the number of sources that were read, and of all.
 
     Raises:
@@ -212,7 +212,7 @@ def _planned(
     wish: SplitRequest,
     settings: PackSettings,
 ) -> tuple[Sides, list[FolderPacker]]:
-    """The split, and what is left to do on each side, by what ``out`` holds now."""
+    """Choose the split, and plan each folder's remaining work given the contents of ``out``."""
     growth = growth_of(out, headers, settings)
     sides = choose_sides(
         replace(found, sources=tuple(header.source for header in headers.values())),
@@ -279,7 +279,7 @@ def _read(
     part: tuple[int, int] | None,
     on_progress: Callable[[int, int], None],
 ) -> None:
-    """Read all that is left, or one part of it."""
+    """Decode and write all remaining units, or only those of ``part``."""
     for packer in packers:
         packer.begin()
     works = [work for packer in packers for work in packer.works]
@@ -293,7 +293,7 @@ def _read(
 
 
 def _is_last(packers: Sequence[FolderPacker]) -> bool:
-    """Whether it is for this part to put everything in place.
+    """Whether all units are written and this call has claimed the finishing of the pack.
 
     The claim keeps two parts from doing so where locks do not reach from one machine to another.
     """
@@ -302,7 +302,7 @@ def _is_last(packers: Sequence[FolderPacker]) -> bool:
 
 
 def _of_part(packers: Sequence[FolderPacker], k: int, n: int) -> list[UnitWork]:
-    """What is left for the k-th of n parts: by a unit's number, which stays as others are done."""
+    """The remaining units of the k-th of n parts, assigned by their stable unit numbers."""
     return [
         work
         for offset, packer in enumerate(packers)
@@ -319,7 +319,7 @@ def _packer(
     *,
     is_same_set: bool,
 ) -> FolderPacker:
-    """The packing of one side.
+    """Create the packer for the folder of one split.
 
     Raises:
         ConfigError: if its folder holds something else, or no header promises a clip.
@@ -338,7 +338,7 @@ def _packer(
 
 
 def _check_clips(packers: Sequence[FolderPacker]) -> None:
-    """Refuse to go on without a single clip; what others found stays.
+    """Refuse a pack in which a folder has no clips; the other folders' work is kept.
 
     Raises:
         ConfigError: naming the first source and why it gives none.
@@ -379,7 +379,7 @@ def _same(folders: Sequence[FolderReport]) -> tuple[tuple[str, ...], ...]:
 def _finish(
     packers: Sequence[FolderPacker], classes: tuple[str, ...] = ()
 ) -> Iterator[FolderReport]:
-    """Put all in place. Held-out labels mean what they mean in training; new classes come last."""
+    """Finish and report each folder. Splits share class numbers; held-out-only ones come last."""
     for packer in packers:
         labels = {s.label for s in packer.sources.values() if s.label is not None}
         classes = (*classes, *sorted(labels - set(classes)))

@@ -12,10 +12,10 @@ from pvvae.data.shards.samples import Shard
 from pvvae.data.video.flaws import Flaws
 
 COPY = "looks like a held-out video or image"
-"""Why the clips of a source are not trained on, though they are there."""
+"""The rejection reason for a training source that is a copy of a held-out one."""
 
 Identity = tuple[str, str | None]
-"""Content and label of a source: what it is known by, whatever its file is called."""
+"""A source's content key and label, which identify it even if its file is renamed."""
 
 
 class ClipPlace(NamedTuple):
@@ -36,18 +36,18 @@ class ClipPlace(NamedTuple):
 
 @dataclass(frozen=True, kw_only=True)
 class SourceRecord:
-    """What reading one source showed, and what it gave."""
+    """The properties of one packed source, and the clips that were cut from it."""
 
     name: str
     content: str
-    """Equal for equal content, but for a number after ``#`` where several sources have the same."""
+    """The content key, followed by ``#N`` if an earlier source has the same content."""
     label: str | None
     frames: int = 0
     """Frames of the whole source; 0 if it was not read to its end."""
     fps: float = 0.0
     height: int = 0
     width: int = 0
-    """The size that its frames are seen at."""
+    """The source's displayed frame size, before resizing."""
     cuts: tuple[int, ...] = ()
     """First frames of new shots, if they were looked for."""
     looks: tuple[int, ...] = ()
@@ -63,14 +63,14 @@ class SourceRecord:
     flaws: Flaws = field(default_factory=Flaws)
     """Black bars and repeated frames; only written if there are any."""
     caption: str = ""
-    """As the tars have it; the index has the one that the source has now."""
+    """The caption written into the tars; the index has the source's current caption."""
     thumbnails: str = ""
     thumbnail_every: int = 0
-    """Thumbnails of every so many frames (``duplicates.py``)."""
+    """Base64 thumbnails, and the number of frames between them (``duplicates.py``)."""
 
     @property
     def identity(self) -> Identity:
-        """What the source is known by when the same command is given again."""
+        """The content key and label, by which a repeated command recognises the source."""
         return self.content, self.label
 
     @property
@@ -90,7 +90,7 @@ class SourceRecord:
 
     @classmethod
     def from_json(cls, data: dict[str, Any]) -> "SourceRecord":
-        """What ``unit_lines`` wrote of one."""
+        """Rebuild a record from the JSON that ``unit_lines`` wrote."""
         clips = tuple(ClipPlace(*clip) for clip in data["clips"])
         tuples = {name: tuple(data[name]) for name in ("cuts", "looks", "stored", "reasons")}
         flaws = Flaws(**{name: tuple(value) for name, value in data.get("flaws", {}).items()})
@@ -113,11 +113,11 @@ class Unit:
     shards: tuple[Shard, ...]
     sources: tuple[SourceRecord, ...]
     settings: dict[str, Any] | None = None
-    """What its clips were made with; earlier releases noted that in the index alone."""
+    """The pack settings of its clips; earlier releases stored them only in the index."""
 
     @property
     def identities(self) -> list[Identity]:
-        """Those of its sources, in order."""
+        """The identities of its sources, in order."""
         return [record.identity for record in self.sources]
 
 

@@ -16,7 +16,7 @@ from pvvae.workflows.prepare.settings import PackSettings
 from pvvae.workflows.prepare.sources import Source
 
 GROUP = 4
-"""Frames that a latent stands for in time: clips that can be trained on have 1 + a multiple."""
+"""The VAE's temporal stride: a training clip has one frame plus a multiple of this."""
 
 
 @dataclass(frozen=True)
@@ -33,7 +33,7 @@ class LimitEffects:
 
     @classmethod
     def of(cls, records: Iterable[SourceRecord], settings: PackSettings) -> "LimitEffects":
-        """Look through records once."""
+        """Collect the effects of the limits in a single pass over the records."""
         total, small, shots, enlarged = 0, [], [], []
         for record in records:
             total += 1
@@ -48,7 +48,7 @@ class LimitEffects:
         return cls(total, tuple(small), tuple(shots), tuple(enlarged))
 
     def advice(self, settings: PackSettings) -> tuple[str, ...]:
-        """How many sources each limit cost, and which one would have taken them."""
+        """Messages on how many sources each limit rejected, with a value that accepts them."""
         lines = []
         if self.small:
             lines.append(
@@ -61,7 +61,7 @@ class LimitEffects:
         return tuple(lines)
 
     def enlargement(self, folder: Path, settings: PackSettings) -> str:
-        """How many sources were enlarged, and what leaves them out; empty for none."""
+        """A note on how many sources were enlarged and how to exclude them; empty if none."""
         if not self.enlarged:
             return ""
         return (
@@ -84,9 +84,9 @@ def fewer_frames(shots: Sequence[tuple[int, float]], settings: PackSettings) -> 
 
 
 SHOWN = 20
-"""Lines of a kind that are printed. Ours: a screen; all rejects are in the folder."""
+"""The most lines printed of each kind. Ours: one screen; the folder lists all rejects."""
 NAMED = 5
-"""Names in one line; ``pvvae data inspect`` lists all."""
+"""The most names printed on one line; ``pvvae data inspect`` lists all."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -118,7 +118,7 @@ class FolderReport:
     num_captioned: int = 0
     """Clips that have a caption."""
     num_several: int = 0
-    """Those of them that have more than one."""
+    """The number of clips with more than one caption."""
 
     def __str__(self) -> str:
         rejected = {reject.source for reject in self.rejects} - self.partly_used
@@ -144,7 +144,7 @@ class PackReport:
 
     folders: tuple[FolderReport, ...]
     notes: tuple[str, ...] = ()
-    """What was passed over, and what else to know of the sources."""
+    """Messages about skipped files, and other remarks on the sources."""
     same: tuple[tuple[str, ...], ...] = ()
     """Names of sources that look the same, though their files may differ."""
 
@@ -209,7 +209,7 @@ def folder_report(
     settings: PackSettings,
     already_done: bool,
 ) -> FolderReport:
-    """What a packed folder holds of ``sources``, a record at a time: there may be millions."""
+    """Summarise the packed ``sources``, reading one record at a time: there may be millions."""
     shards: list[Shard] = []
     clips: list[int] = []
     rejects: list[Reject] = []

@@ -119,7 +119,7 @@ MUSIC_VIDEO = SampleVideo(
 
 
 def sample_videos(*, music_video: bool = False) -> list[SampleVideo]:
-    """The videos that the set-up installs; ``music_video`` needs a package that it does not."""
+    """The videos installed by default, plus the ``music_video``, which needs another package."""
     return [BIKES, BUNNY, CARPHONE, CITY, *([MUSIC_VIDEO] if music_video else [])]
 
 

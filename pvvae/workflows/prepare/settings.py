@@ -16,7 +16,7 @@ SMALLEST = 16
 
 @dataclass(frozen=True, kw_only=True)
 class PackSettings:
-    """What clips are made; the same for every source."""
+    """The length, size and storage format of packed clips; the same for every source."""
 
     frames: Length = 17
     """Frames of a clip (section 4.1). An image is always a clip of one."""
@@ -29,7 +29,7 @@ class PackSettings:
     the paper, and so do the 144 and 180 of small web videos, but nothing is blown up further
     (ours)."""
     max_clips_per_video: Count | None = None
-    """The first ones; 1 is the paper's reconstruction protocol."""
+    """Keep only this many clips from a video's start; 1 is the paper's reconstruction protocol."""
     fps: Annotated[float, Range(0.0, 1000.0, above=True)] | None = None
     """Frames a second, where a video has more: the nearest earlier ones, or those nearest in time
     if its own rate varies. None keeps all."""
@@ -63,7 +63,8 @@ class PackSettings:
             )
 
     def plain(self) -> dict[str, Any]:
-        """As an index stores them. Runs know their data by it, so a later default is left out."""
+        """The settings as stored in an index. Newer ones are omitted at their ``UNSTATED`` values,
+        since runs identify their data by the index."""
         values = asdict(self) | {"fast_decode": self.store == "video" and bool(self.fast_decode)}
         return {k: v for k, v in values.items() if (k, v) not in UNSTATED.items()}
 
@@ -77,15 +78,15 @@ class PackSettings:
         return (self.frames - 1) * self.stride + 1
 
     def thinning(self, fps: float) -> float:
-        """Frames of a video from one that is kept to the next, at its own rate of ``fps``."""
+        """The number of source frames per kept frame, for a video recorded at ``fps``."""
         return max(fps / self.fps, 1.0) if self.fps and fps else 1.0
 
     def reach(self, fps: float) -> int:
-        """Frames of a video of this rate from the first to the last one of a clip."""
+        """The number of source frames that one clip spans, for a video recorded at ``fps``."""
         return int((self.span - 1) * self.thinning(fps)) + 1
 
     def stored_rate(self, fps: float) -> float:
-        """Frames a second of a clip of such a video, as it is stored."""
+        """The frame rate of the stored clips of a video recorded at ``fps``."""
         return fps if self.store == "file" else fps / self.thinning(fps) / self.stride
 
     @property

@@ -33,7 +33,7 @@ from pvvae.run.progress import tracked
 HIDDEN, CLOSED, BROKEN = "hidden", "folders that cannot be read", "broken links"
 LINKED = "links that loop or repeat a folder"
 SPECIAL, BARE, OUTSIDE = "special files", "without a suffix", "images in no folder"
-"""How files are counted that are passed over, where it is not by their suffix."""
+"""The categories of skipped files, other than those that are counted by suffix."""
 TABLE_SUFFIXES = frozenset(
     (".csv", ".tsv", ".jsonl", ".ndjson", ".json", ".parquet", ".txt", ".lst", ".list")
 )
@@ -49,7 +49,7 @@ class Tree:
     """Files below a folder."""
 
     paths: tuple[Path, ...]
-    """Files, and links to files that may be gone: reading those is to show it."""
+    """The matching files, including broken links, which are reported when they are read."""
     passed_over: Counter[str]
     """Counts of the skipped files, by kind."""
     tables: tuple[Path, ...] = ()
@@ -121,7 +121,7 @@ def walk(folder: Path, passed_over: Counter[str] | None = None) -> Iterator[Path
 
 
 def _passed_over(path: Path, suffixes: frozenset[str]) -> str | None:
-    """Why a file is not looked at, if it is not."""
+    """The reason for skipping a file; None if it is used."""
     if is_hidden(path.name):
         return HIDDEN
     if path.exists() and not path.is_file():
@@ -187,7 +187,7 @@ class Source:
     member: Member | None = None
     """Where the file lies in ``path``, if that is a tar."""
     listing: Listing | None = None
-    """What its container says of the whole file, if that is believed."""
+    """The container's metadata for the whole file, if it is trusted instead of decoding."""
     caption: str = ""
     other_captions: tuple[str, ...] = ()
 
@@ -197,14 +197,14 @@ class Source:
         return distinct((self.caption, *self.other_captions))
 
     def captioned(self, captions: Iterable[str]) -> "Source":
-        """The same with these captions."""
+        """This source with its captions replaced by ``captions``."""
         if (texts := distinct(captions)) == self.captions:
             return self
         return replace(self, caption=texts[0] if texts else "", other_captions=texts[1:])
 
     def among(self, listed: Mapping[str, "Source"]) -> "Source":
-        """What to list for this row: merged with an earlier row of the same clip, or renamed if
-        that is another part with the same start."""
+        """Resolve a name clash with ``listed``: merge with an earlier row of the same clip, or
+        rename this source if that row is another segment with the same start."""
         if (earlier := listed.get(self.name)) is None:
             return self
         if (earlier.seconds, earlier.stop) != (self.seconds, self.stop):
@@ -249,7 +249,7 @@ class Source:
         return self.member is None and self.path.is_dir()
 
     def file(self) -> Path | bytes:
-        """What readers of files take: the path, or the contents of the tar's member.
+        """The input for a decoder: the file's path, or the bytes of the tar member.
 
         Raises:
             ConfigError: if the tar is shorter than it was.
@@ -269,20 +269,20 @@ class Fault(NamedTuple):
 
 @dataclass(frozen=True)
 class FoundSources:
-    """What a folder or a table holds."""
+    """The sources found in a folder or table, with their split and any problems."""
 
     sources: tuple[Source, ...]
     notes: tuple[str, ...] = ()
-    """What was passed over, in words; none if nothing was."""
+    """Messages for the user, such as which files were skipped."""
     held_out: frozenset[str] = frozenset()
-    """Names of those that the data set itself keeps from training."""
+    """The names of the sources in the data set's own held-out split."""
     are_episodes: bool = False
     """Whether all are views of separate recordings, such as a robot's episodes. Those look alike
     without being copies, and the views of one are never split."""
     tables: tuple[Path, ...] = ()
     """Files among the sources that may be tables about them."""
     passed_over: Counter[str] = field(default_factory=Counter)
-    """The counts that one of the notes tells."""
+    """The number of skipped files of each kind, as reported in ``notes``."""
     caption_files: Mapping[Path, Sequence[Path]] = field(default_factory=dict)
     """Files in other folders that may hold a video's caption."""
     faults: tuple[Fault, ...] = ()
@@ -291,7 +291,7 @@ class FoundSources:
     """Files that seem to be annotations, in a format that is not read."""
 
     def with_faults(self, faults: Iterable[Fault]) -> "FoundSources":
-        """The same with further faults. Only a file's first fault of each severity is kept."""
+        """A copy with ``faults`` added. Only a file's first fault of each severity is kept."""
         first: dict[tuple[str, str], Fault] = {}
         for fault in (*self.faults, *faults):
             first.setdefault((fault.file, fault.severity), fault)
@@ -306,7 +306,7 @@ class FoundSources:
                 raise ConfigError(f"{fault.text}; to go on without it, add --skip-unreadable")
 
     def using(self, paths: Iterable[Path]) -> "FoundSources":
-        """The same, with files that turned out to be of use no longer counted as passed over."""
+        """A copy in which ``paths`` are no longer counted as skipped files."""
         rest = self.passed_over - Counter(path.suffix.lower() for path in paths)
         notes = (told(rest) if note == told(self.passed_over) else note for note in self.notes)
         return replace(self, notes=tuple(filter(None, notes)), passed_over=rest)
@@ -323,7 +323,7 @@ def find_sources(
     Args:
         folder: the folder to search.
         frame_folders: every folder with images in it is one video.
-        only: one of two kinds; the other is passed over.
+        only: list only "videos" or only "images".
 
     Raises:
         ConfigError: for a missing folder, or one with nothing to pack.
@@ -413,7 +413,7 @@ def reason_of(error: ConfigError | OSError, source: Source) -> str:
 
 
 def iterate_source(source: Source, wanted: Callable[[], bool]) -> Iterator[Frames | None]:
-    """Frames (H, W, 3); None for one of a video that is not wanted when its turn comes.
+    """Yield frames (H, W, 3), or None for each video frame at which ``wanted()`` is false.
 
     An unwanted frame is decoded but not converted to RGB, which halves its cost.
 

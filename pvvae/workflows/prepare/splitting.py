@@ -20,9 +20,9 @@ from pvvae.workflows.prepare.sources import FoundSources, Source
 # --- Choosing the split
 
 USUAL = 0.1
-"""Part that is held out if nothing else is said. Ours: enough of a small set to measure on."""
+"""The default held-out fraction. Ours: enough of a small data set to evaluate on."""
 MOST_HELD_OUT = 1000
-"""Videos that are held out then, at most. Ours: FVD's 2,048 clips, twice over."""
+"""The most videos that are held out by default. Ours: FVD's 2,048 clips, twice over."""
 
 ALONE = "one video alone: its end is held out, which is much like the rest"
 ONE_EPISODE = "there is only one episode, so none is held out"
@@ -62,7 +62,7 @@ def choose_sides(
     trained: Set[str] = frozenset(),
     measured: Set[str] = frozenset(),
 ) -> Sides:
-    """Share out sources, so that no held-out frame has a trained neighbour.
+    """Split the sources into training and held-out sets, keeping related clips together.
 
     Sources of equal content, and those that were cut from one video, are on one side: the held-out
     one if any of them is named.
@@ -70,11 +70,11 @@ def choose_sides(
     Args:
         found: the sources.
         headers: the header of each source, by name.
-        wish: what is held out.
+        wish: the names or the fraction to hold out.
         min_side: smaller sources give no clips, and do not count for the fraction.
         full_side: if two videos are so large, one is held out; smaller ones do not fill a clip.
-        trained: contents that were trained on before, which no fraction takes away.
-        measured: contents that were held out before, which a fraction keeps.
+        trained: content keys that were in training before; a fraction leaves them there.
+        measured: content keys that were held out before; a fraction leaves them there.
 
     Raises:
         ConfigError: for a pattern without a match, or a split that leaves one side empty.
@@ -212,7 +212,7 @@ def _fraction(
     Args:
         groups: how many sources of each class each has.
         wanted: sources to hold out in all.
-        held: those that are held out already.
+        held: the number of sources that are held out already.
         left: sources of each class in training; counted down here.
         at_least_one: whether a group is chosen even if all are too large.
     """
@@ -237,7 +237,7 @@ def _fraction(
 
 
 def _by_time(source: Source, header: Header, notes: list[str]) -> Sides:
-    """A single video as two: what comes first is trained on, the last tenth is held out."""
+    """Split a single video in time, holding out its last tenth."""
     if source.is_image or header.clips < 2:
         return Sides(train=[source], held_out=[], notes=[*notes, ONE_CLIP])
     cut = source.start + header.frames * (header.clips - max(round(USUAL * header.clips), 1)) // (
@@ -259,7 +259,7 @@ def _by_parts(
     trained: Set[str],
     notes: list[str],
 ) -> Sides:
-    """Parts of a single video: those at its end are held out, and later what is new."""
+    """Split one video's segments: hold out the last ones, or on a rerun all not trained on."""
     held = {name for name, header in headers.items() if header.content not in trained}
     if len(held) == len(sources):
         parts = sorted(sources, key=lambda source: source.start)
@@ -287,7 +287,7 @@ def _labelled(train: list[Source], notes: list[str]) -> list[Source]:
 
 
 def _mixture(sources: Sequence[Source], headers: Mapping[str, Header]) -> str:
-    """A word of warning if clips will come of videos and of images; empty if they will not."""
+    """A warning if the sources mix videos and images; otherwise empty."""
     used = [source for source in sources if headers[source.name].clips]
     images = sum(source.is_image for source in used)
     if not 0 < images < len(used):
@@ -301,13 +301,13 @@ def _mixture(sources: Sequence[Source], headers: Mapping[str, Header]) -> str:
 # --- Copies of held-out videos
 
 MOST_COPIES = 0.5
-"""Part of the videos to train on that may be copies. Ours: where more of them look like held-out
-ones, it is because one camera stood still for all, and nothing else would be left."""
+"""The largest fraction of training videos that is dropped as copies. Ours: more matches than that
+mean that all were filmed by one fixed camera, and nothing would be left to train on."""
 SHARED = 0.5
-"""Part of the shorter of two videos that the other must have for it to be a copy. Ours: less may be
-a common title sequence, for which no video is given up."""
+"""The fraction of the shorter video that two videos must share to count as copies. Ours: less may
+be a common title sequence, which is no reason to drop a video."""
 NAMED = 10
-"""Suspected copies that the line about them names."""
+"""The most suspected copies that are named in the warning."""
 
 
 class Match(NamedTuple):
@@ -315,7 +315,7 @@ class Match(NamedTuple):
 
     held_out: Identity
     is_copy: bool
-    """If not, it is only suspected."""
+    """True for a confirmed copy, False for a suspected one."""
 
 
 def find_copies(

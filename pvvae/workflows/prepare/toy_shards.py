@@ -24,14 +24,14 @@ from pvvae.files import write_json
 from pvvae.toy.shapes import CLASSES, SIDE, draw
 
 MADE = "shapes.json"
-"""Beside the shards: numbers that all clips follow from."""
+"""The file beside the shards that records the settings from which the clips were generated."""
 BALLS_TAR = "balls.tar"
 BALLS_FPS = 8.0
 """The frame rate that the balls' clips state. It only decides how fast they are played."""
 
 
 def write_shapes(out: Path, *, clips: int, seed: int, shards: int, side: int = SIDE) -> None:
-    """Clips (17, side, side, 3) with labels, as WebDataset tars; killed, the same call goes on.
+    """Write labelled clips (17, side, side, 3) of shapes as WebDataset tars; resumable.
 
     Raises:
         ConfigError: if ``out`` holds something else, or cannot be written.

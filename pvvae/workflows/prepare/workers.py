@@ -95,7 +95,7 @@ class _Worker:
         theirs.close()  # so that the end of the process is the end of the pipe
 
     def end(self) -> int:
-        """Stop it if it still runs; its exit status."""
+        """Kill the process if it is still running, and return its exit status."""
         self._process.kill()
         self._process.join()
         self.pipe.close()

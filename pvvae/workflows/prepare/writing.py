@@ -32,9 +32,9 @@ BUFFER_BYTES = 2**18
 """Bytes that are read, hashed and written before the next. Ours: they stay in a core's cache, which
 makes half the work of a whole file in memory."""
 MODE, OWNER = 0o444, "bigdata"
-"""What WebDataset's own writer gives members: equal clips make equal bytes."""
+"""Tar members' mode and owner, fixed as in WebDataset's writer so that tars are reproducible."""
 MAX_MEMBER_BYTES = 8**11
-"""Bytes of a member at which ustar's eleven octal digits end: 8 GiB."""
+"""The size limit of a tar member, set by ustar's eleven octal digits: 8 GiB."""
 
 
 class Written(NamedTuple):
@@ -102,7 +102,7 @@ class ShardWriter:
         return self._tars - 1, places
 
     def mark(self) -> Mark:
-        """The place after the last sample."""
+        """The current write position, to which :meth:`back_to` can roll back."""
         offset = self._file.tell() if self._file else 0
         return Mark(self._tars, self._samples, offset, self._digest.copy())
 
@@ -121,7 +121,7 @@ class ShardWriter:
             self._file.seek(mark.offset)
 
     def close(self) -> list[Shard]:
-        """End the last tar; all of them, safe on the disk."""
+        """Finish the last tar, sync it to disk, and return all shards."""
         if self._file is not None:
             self._end()
         return self._shards
@@ -145,7 +145,7 @@ class ShardWriter:
         self._file = None
 
     def _pieces(self, content: bytes | Path) -> Iterator[memoryview]:
-        """Contents, a part at a time, each valid until the next."""
+        """Yield the content in chunks, each valid only until the next is read."""
         if isinstance(content, bytes):
             whole = memoryview(content)
             yield from (whole[at : at + BUFFER_BYTES] for at in range(0, len(whole), BUFFER_BYTES))
@@ -194,10 +194,10 @@ class UnitWork:
     """Where tars and records are kept until the whole pack is done."""
     number: int
     most: int
-    """Clips in a tar."""
+    """The maximum number of clips in a tar."""
     sources: tuple[Source, ...]
     contents: tuple[str, ...]
-    """A key of each, unique in the pack."""
+    """The content key of each source, unique within the pack."""
     settings: PackSettings
     clips: int
     """A guess at the clips that it will have."""
@@ -216,7 +216,7 @@ class UnitWork:
 
     @property
     def done(self) -> Path:
-        """The file that is there once the unit is whole."""
+        """The unit's record file, which exists only once the unit is complete."""
         return self.folder / f"{self.name}.jsonl"
 
     def is_done(self) -> bool:
@@ -326,7 +326,7 @@ def _packed(
     work: UnitWork,
     other: SourceRecord | None,
 ) -> SourceRecord:
-    """The record of a source whose clips are written.
+    """Cut a source into clips, write them, and return its completed record.
 
     ``other`` is that of another part of the same file, if the file was stored whole for it.
 
@@ -379,7 +379,7 @@ def _packed(
 
 
 def _key_every(sample: Stored, source: Source) -> int:
-    """Distance of key frames of what is stored."""
+    """The key-frame interval of a stored sample; 1 for arrays and images."""
     if source.listing is not None:
         return source.listing.key_every
     is_video = sample.extension != "npy" and f".{sample.extension}" not in IMAGE_SUFFIXES

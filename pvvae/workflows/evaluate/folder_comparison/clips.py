@@ -60,13 +60,13 @@ class ClipSet:
     kind: str
     """The format of its clips, such as "videos", for messages."""
     clips: dict[str, Source]
-    """By name without suffix, sorted."""
+    """The clips, keyed and sorted by name without suffix."""
     lossless: bool
 
 
 @dataclass(frozen=True, kw_only=True)
 class ClipSets:
-    """Both sides, ready to be measured."""
+    """The real and the generated clips, checked and ready to be measured."""
 
     real: ClipSet
     generated: ClipSet
@@ -141,7 +141,7 @@ def _check_pairs(real: ClipSet, generated: ClipSet) -> None:
 
 
 def _drawn(side: ClipSet, question: ComparisonSettings) -> ClipSet:
-    """``num`` clips; by a hash of the name, so that pairs stay together."""
+    """Sample ``num`` clips by a hash of their names, so that pairs stay together."""
     num = question.num
     if num is None:
         return side
@@ -222,7 +222,7 @@ def _in_words(shape: Shape) -> str:
 # --- Measuring clips
 
 REAL, GENERATED = "real", "generated"
-"""A and B, in rows and in results."""
+"""The keys for folders A and B in per-clip measurements and in results."""
 C3D_LOGITS = "c3d"
 FEATURES, DIGEST, CONSTANT = "features_", "digest_", "constant_"
 """Prefixes of the keys in a row: see :meth:`ClipMeasurer.row`."""
@@ -326,7 +326,7 @@ class ClipMeasurer:
 
 
 def table(results: Results) -> str:
-    """Lines to print; a note that all values share stands once, below them."""
+    """Format the results as a text table, with each note printed once below it."""
     rows = [("metric", "value", "95% interval", "clips")]
     rows += [
         (name, _number(value.value), _interval(value), _clips(name, results))

@@ -205,7 +205,8 @@ def _scores(found: Conclusion, question: ComparisonSettings, rows: Sequence[Item
 def _frames(
     found: Conclusion, question: ComparisonSettings, sets: ClipSets, rows: Sequence[ItemRow]
 ) -> None:
-    """Means over frames, split where they were predicted; curves, if all clips are equally long."""
+    """Add the requested PSNR, SSIM and LPIPS to ``found``, split into observed and predicted
+    frames, with per-frame curves if all clips are equally long."""
     seen = None if question.observed is None else torch.tensor([question.observed])
     curves, flicker = {}, {}
     for name in OF_FRAMES:
@@ -234,7 +235,7 @@ def _frames(
 def _artefacts(
     found: Conclusion, question: ComparisonSettings, sets: ClipSets, rows: Sequence[ItemRow]
 ) -> None:
-    """All artefacts if they are asked for; PSNR alone brings its own flicker."""
+    """Add the artefact metrics if requested, or else only PSNR flicker if PSNR is requested."""
     if question.asks("artefacts"):
         names = list(sets.generated.clips)
         artefacts = summarise_rows(rows, group=GROUP, cell=CELL, seed=question.seed, names=names)
@@ -299,7 +300,7 @@ def measure_sets(question: ComparisonSettings, *, device: str, out: Path | None 
 def _rows(
     question: ComparisonSettings, tasks: list[ClipPair], device: str, kept: ItemResults | None
 ) -> list[ItemRow]:
-    """What is measured of every task, in their order."""
+    """Measure each clip or pair in order, reusing the measurements stored in ``kept``."""
     measure = ClipMeasurer(question, device=device)
     keys = [_key(question, task, device) for task in tasks]
     left = [i for i, key in enumerate(keys) if kept is None or not kept.has(key)]
@@ -316,7 +317,7 @@ def _rows(
 
 
 def _key(question: ComparisonSettings, task: ClipPair, device: str) -> int:
-    """A number for everything that a row depends on: how it is measured, and of which files."""
+    """The cache key of a task's measurements, derived from the settings and the files."""
     how = [question.metrics, question.frames, question.size, device]
     files = [question.c3d, question.c3d_mean]
     for clip in task:
@@ -329,7 +330,7 @@ def _files(clip: Source) -> list[Path]:
 
 
 def _state(file: Path | None) -> list[str | int]:
-    """What changes when a file is written again."""
+    """A file's path, size and modification time, to detect changes."""
     if file is None:
         return []
     facts = file.stat()

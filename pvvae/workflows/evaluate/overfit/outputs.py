@@ -40,7 +40,7 @@ from pvvae.workflows.evaluate.overfit.verdict import (
 from pvvae.workflows.prepare.easy_clips import PickedClips
 
 OBSERVED_GROUPS = 2
-"""The first frame and one more group, which is the least that shows motion."""
+"""The number of groups given for prediction: the first frame and one more, to show motion."""
 ROUNDING = 1
 """Levels of 255 by which a pixel may differ between two equal predictions."""
 
@@ -52,7 +52,7 @@ class PredictionTask:
     vae: PredictiveVAE
     dropped: int
     observed: int
-    """Frames that are left."""
+    """The number of leading frames that the encoder sees."""
     by_clip: bool
     """Whether training drew the dropped groups for each clip, which takes another code path."""
 
@@ -128,7 +128,7 @@ class Chain:
         return read_config(self.clips).get("clips") is None
 
     def outputs(self) -> list[Output]:
-        """What each stage makes of the clips, in the order of the stages."""
+        """Each stage's version of the clips, in the order of the stages."""
         name = self.stages
         stored = self._output(name["picked_clips"], "clips, read from the shards", self._stored)
         images = self._output(name["image_vae"], "first frames, reconstructed", self._images)

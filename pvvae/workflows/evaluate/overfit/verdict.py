@@ -42,7 +42,7 @@ class Miss(NamedTuple):
 
 @dataclass(frozen=True, kw_only=True)
 class Output:
-    """What one stage makes of the clips."""
+    """One stage's version of the memorised clips, with the scores that it must reach."""
 
     stage: str
     what: str
@@ -51,7 +51,7 @@ class Output:
     """Pairs of a class name and the clip (T, H, W, 3) that should show that class."""
     needed: Recall = NEEDED
     fault: str = ""
-    """What is wrong, whatever the scores are."""
+    """An error that fails the stage regardless of its scores; empty if there is none."""
     trains_vae: bool = False
     before: "Output | None" = None
     """The output that it builds on; None if it starts from the source frames."""
@@ -93,12 +93,12 @@ class Output:
 
     @property
     def is_lost(self) -> bool:
-        """Whether it has a fault, or misses a score by a clear loss of its own."""
+        """Whether the stage has a fault, or is itself clearly to blame for a failing score."""
         return bool(self.fault) or any(miss.is_clear_loss for miss in self.misses)
 
     @property
     def loss(self) -> str:
-        """Its fault, or what its worst clip misses; empty if there is neither."""
+        """A message with the fault or the worst clip's failing scores; empty if neither."""
         if self.fault or not self.misses:
             return self.fault
         worst = min(self.misses, key=lambda m: (not m.is_clear_loss, m.score - m.needed)).clip
@@ -132,7 +132,7 @@ def _lowered(scores: Recall, margin: float) -> Recall:
 
 
 def rounded_down(score: float) -> str:
-    """A score with two decimals, which never shows a miss as the score that is needed."""
+    """Format a score with two decimals, rounded down so that a miss never looks like a pass."""
     return f"{math.floor(round(100 * score, 9)) / 100:z.2f}"
 
 

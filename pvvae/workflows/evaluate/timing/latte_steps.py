@@ -21,7 +21,7 @@ from pvvae.workflows.plan.storages import LiveStorages
 
 
 class PeakMemory:
-    """Counts what one process holds on its device.
+    """Measures the peak memory of one process's tensors on its device.
 
     On CUDA the allocator counts every tensor. Elsewhere the storages of tensors do, from
     their making inside :meth:`counted` or :meth:`peak`; workspaces inside a kernel are no tensors.
@@ -66,9 +66,9 @@ class LatteSteps:
         """Build the denoiser with fresh weights: speed does not depend on them.
 
         Args:
-            denoiser: its channels are replaced by those of the latents.
+            denoiser: the network's config; its channels are replaced by those of the latents.
             like: an example batch of latents, whose statistics normalise all batches.
-            engine: precision, averaged weights.
+            engine: the engine's settings, such as precision and weight averaging.
             optimizer: the denoiser's optimizer.
         """
         device = like.mean.device
@@ -106,12 +106,12 @@ class LatteSteps:
 
 
 def cached(like: Posterior) -> NextLatents:
-    """Always the same moments: reading them is the loader's work, not the step's."""
+    """Supply the same posterior every step, since reading latents is the loader's work."""
     return lambda: like
 
 
 def encoded(backbone: Backbone, x: Tensor) -> NextLatents:
-    """The frozen encoder on pixels (B, 3, T, H, W), every time."""
+    """Supply latents by running the frozen encoder on ``x`` (B, 3, T, H, W) every step."""
 
     @torch.no_grad()
     def encode() -> Posterior:

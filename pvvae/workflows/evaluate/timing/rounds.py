@@ -24,7 +24,7 @@ def is_crowded(times: Mapping[str, Any]) -> bool:
 
 
 def in_words(times: Mapping[str, Any]) -> str:
-    """The load, to be read beside a speed; empty where it is not known."""
+    """A description of the machine's load, to print beside a speed; empty if it is unknown."""
     if not times.keys() >= {"others_cores", "cores"}:
         return ""
     busy = f"others {times['others_cores']:.1f} of {times['cores']:.0f} cores"
@@ -37,7 +37,7 @@ IDLE = (3, 4)
 GUEST = 8
 """Index of the first guest time, which the earlier fields include already (proc(5))."""
 SPREAD = (5.0, 95.0)
-"""Percentiles: nine rounds of ten lie between. Ours: one slow round is no spread."""
+"""The percentiles reported as the spread of timings. Ours: a single slow round should not count."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -58,7 +58,7 @@ class Load:
         self._began = moment()
 
     def facts(self) -> dict[str, float]:
-        """For ``times`` of results.json; empty where the system does not say."""
+        """The CPU load so far, for ``times`` in results.json; empty if it is unavailable."""
         import torch  # a report reads these facts, and needs none
 
         others = busy_cores(self._began, moment())
@@ -70,7 +70,7 @@ class Load:
 
 
 def moment() -> Moment:
-    """Where the clocks stand."""
+    """Read the wall clock, and the CPU time used by the machine and by this process."""
     own = os.times()
     return Moment(
         wall=time.perf_counter(),

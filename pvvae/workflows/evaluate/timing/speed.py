@@ -27,7 +27,7 @@ from pvvae.workflows.plan.counting import flops_of
 from pvvae.workflows.plan.storages import LiveStorages
 
 SecondsOfModels = dict[str, dict[str, list[float]]]
-"""By part (encode, decode, ...), then by model, one entry a round."""
+"""The seconds of each round, by operation (encode, decode, ...) and then by model."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -41,10 +41,10 @@ class Rounds:
 def time_in_turn(
     models: Mapping[str, Backbone], x: Tensor, *, rounds: Rounds, train: bool
 ) -> SecondsOfModels:
-    """Each model once a round, so that what slows the machine down slows all of them.
+    """Time each model once per round, so that the machine's load affects all of them alike.
 
     Args:
-        models: on the device of ``x``, in its dtype.
+        models: the networks by name, on the device of ``x``, in its dtype.
         x: clips (B, 3, T, H, W).
         rounds: the numbers of warm-up rounds and of timed rounds.
         train: whether to time a forward and backward pass of the squared error too.
@@ -111,7 +111,7 @@ def flops(build: Callable[[], Backbone], shape: tuple[int, ...]) -> int:
 
 
 def device_name() -> str:
-    """The machine as a protocol names it."""
+    """The GPU's name, or "CPU" with the thread count, for the protocol in results.json."""
     if torch.cuda.is_available():
         return torch.cuda.get_device_name()
     threads = torch.get_num_threads()
@@ -211,12 +211,12 @@ class SpeedConfig(ClipShape, RunConfig):
 
     @property
     def shape(self) -> tuple[int, ...]:
-        """(B, 3, T, H, W)."""
+        """The shape (B, 3, T, H, W) of the timed batch."""
         return (self.batch, 3, self.frames, self.height, self.width)
 
     @property
     def dtype(self) -> torch.dtype:
-        """What networks compute in."""
+        """The dtype in which the networks compute."""
         return torch.bfloat16 if self.precision == "bf16" else torch.float32
 
     def build(self) -> "tuple[Backbone, int]":
@@ -232,7 +232,7 @@ class SpeedConfig(ClipShape, RunConfig):
     def results(
         self, speed: str, *, latent: str, parameters: Mapping[str, int], times: Mapping[str, float]
     ) -> Results:
-        """What results.json says.
+        """Build the contents of results.json for a speed measurement.
 
         Args:
             speed: name of the metric.
@@ -250,7 +250,7 @@ class SpeedConfig(ClipShape, RunConfig):
         )
 
     def protocol(self, speed: str) -> dict[str, Any]:
-        """What results.json says of how a metric of this name was timed."""
+        """The timing settings of the metric named ``speed``, for results.json."""
         how = {
             "batch": self.batch,
             "precision": self.precision,

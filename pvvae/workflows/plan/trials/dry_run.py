@@ -22,7 +22,7 @@ from pvvae.workflows.plan.trials.real_steps import engines_of, schedule_in, time
 from pvvae.workflows.plan.trials.synthetic_data import from_scratch, on_made_up_data
 
 STEPS = 2
-"""The first makes the optimizer's state, the second uses it."""
+"""The number of dry-run steps: the first creates the optimizer's state, the second uses it."""
 CPU_FLOPS = 2e12
 """FLOPs of one process in a step above which a dry run on a CPU takes no step. Ours: about a minute
 of two cores, which were seen to do 40 GFLOP/s."""
@@ -33,7 +33,7 @@ built, gradients and buckets in a step. Ours, generous where many processes shar
 
 @dataclass(frozen=True, kw_only=True)
 class StepShare:
-    """Batch arithmetic of one step."""
+    """The batch size of one step, in total and for this process."""
 
     micro_batches: int
     clips: int
@@ -48,10 +48,10 @@ class StepShare:
 
 @dataclass(frozen=True, kw_only=True)
 class DryRun:
-    """What process 0 found."""
+    """The results of a dry run, as seen by process 0."""
 
     elements: dict[str, dict[str, int]]
-    """By network: trained elements in all, then those this process holds, by what they are."""
+    """For each network, its trained parameter count and this process's elements of each kind."""
     zero: dict[str, int]
     steps: tuple[StepShare, ...]
     skipped: str | None
@@ -63,7 +63,7 @@ def dry_run(config: object, stage: Stage, *, freeze_encoder: bool, folder: Path)
 
     Args:
         config: a training stage's config.
-        stage: the same, as a plan sees it.
+        stage: the planner's summary of that config.
         freeze_encoder: whether the stage trains the decoder alone.
         folder: where the synthetic data and the run are written.
 

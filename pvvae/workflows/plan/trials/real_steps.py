@@ -19,7 +19,7 @@ from pvvae.vae.trainer import VAETrainer
 
 
 class Timed(NamedTuple):
-    """Consecutive steps."""
+    """The mean duration and the losses of some consecutive training steps."""
 
     seconds: float
     cpu: float
@@ -41,7 +41,7 @@ def trainer_of(config: Any, *, freeze_encoder: bool = False) -> VAETrainer | Den
 def timed_steps(
     step: Callable[[int], dict[str, torch.Tensor] | None], numbers: Sequence[int]
 ) -> Timed:
-    """Take steps, and wait for the device.
+    """Run and time the given steps, waiting for the device to finish.
 
     Raises:
         FloatingPointError: if one was skipped.
@@ -67,5 +67,5 @@ def engines_of(trainer: VAETrainer | DenoiserTrainer) -> dict[str, Any]:
 
 
 def schedule_in(trainer: VAETrainer | DenoiserTrainer) -> Schedule:
-    """What a trainer's steps are made of."""
+    """The schedule from which a trainer draws each step's batches."""
     return (trainer.data if isinstance(trainer, VAETrainer) else trainer.latents).schedule

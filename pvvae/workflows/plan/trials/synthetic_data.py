@@ -38,7 +38,7 @@ def from_scratch(config: object, folder: Path) -> Training:
 def on_made_up_data(
     config: Training, folder: Path, *, processes: int, grid: tuple[int, int, int] | None = None
 ) -> Training:
-    """The same on random clips or latents, which are written into ``folder``; see ``stage_of``."""
+    """The config on random clips or latents, written into ``folder``; see ``stage_of``."""
     if isinstance(config, VAETrainingConfig):
         data, teacher = config.data, config.teacher
         clips = made_up_clips(folder, data.buckets, stride=data.frame_stride, processes=processes)
@@ -91,7 +91,7 @@ def made_up_latents(folder: Path, grid: Sequence[int], *, channels: int, classes
     Args:
         folder: the output folder.
         grid: t, h and w.
-        channels: c.
+        channels: the number of latent channels, c.
         classes: number of class labels, 0 for none.
     """
     number = 2 * max(classes, 1)

@@ -65,7 +65,7 @@ class Trial:
 
 
 def for_trials(config: Training, folder: Path) -> Training:
-    """A stage at its most costly steps, from fresh weights that never change."""
+    """Adapt a config for timing: its most costly steps, with fresh weights that never change."""
     judged = isinstance(config, VAETrainingConfig) and config.objective.gan_start < config.steps
     config = from_scratch(config, folder)
     still = config.optimizer.for_probing()
@@ -152,7 +152,7 @@ def take_trial(
 
 
 def errors(found: Numbers, usual: Numbers) -> dict[str, float]:
-    """Size of each difference, relative to the larger of the two."""
+    """The L2 distance for each entry of ``usual``, relative to the larger of the two norms."""
 
     def error(one: list[float], other: list[float]) -> float:
         if len(one) != len(other):
@@ -177,7 +177,7 @@ def beyond_rounding(found: Trial, first: Trial) -> str | None:
 def _warm_up(
     trainer: VAETrainer | DenoiserTrainer, step: Callable[[int], dict[str, Tensor] | None]
 ) -> tuple[Numbers, list[float]]:
-    """The numbers and the seconds of the first steps."""
+    """Run the warm-up steps, and return their losses, sampled gradients and durations."""
     trainer.start(0, rollbacks=0)
     losses: dict[str, list[float]] = defaultdict(list)
     gradients: dict[str, Tensor] = {}
@@ -199,7 +199,7 @@ def _warm_up(
 
 
 def _pooled(samples: Mapping[str, Tensor]) -> Iterator[tuple[str, Tensor]]:
-    """Parameters with few elements count together: one's error would be a matter of chance."""
+    """Merge the samples of small parameters, whose individual errors would be too noisy."""
     small = [sample for sample in samples.values() if len(sample) < SAMPLES]
     yield from ((name, sample) for name, sample in samples.items() if len(sample) == SAMPLES)
     if small:

@@ -31,7 +31,7 @@ from pvvae.workflows.prepare.sources import Fault, FoundSources, Source
 
 SUFFIXES = (*CAPTION_SUFFIXES, "json")
 NUMBERS = re.compile(r"[-+.\de]+(?:[\s,]+[-+.\de]+){3,}")
-"""A line of RealEstate10K's cameras or of YOLO's boxes, which lie beside their clips too."""
+"""Matches lines of RealEstate10K cameras or YOLO boxes, which must not be read as captions."""
 
 
 def with_caption_files(found: FoundSources) -> FoundSources:
@@ -117,7 +117,7 @@ def _read_captions(path: Path) -> tuple[tuple[str, ...], str]:
 CAPTION_FOLDER = re.compile(
     r"meta|caption|prompt|text|txt|json|description|instruction", re.IGNORECASE
 )
-"""In the names of such folders; others may hold subtitles or labels."""
+"""Matches the names of caption folders; other folders may hold subtitles or labels."""
 
 Key = tuple[tuple[str, ...], tuple[str, ...], str]
 """The folders above a folder of captions, those below it, and a file's stem."""
@@ -126,7 +126,7 @@ Key = tuple[tuple[str, ...], tuple[str, ...], str]
 def with_caption_folders(
     found: FoundSources, place: Path, chosen: Mapping[str, str], *, files: Path | None
 ) -> FoundSources:
-    """Tell each source its files in folders of captions; ``chosen`` may name such a folder."""
+    """Attach each source's files from caption folders; ``chosen`` may name such a folder."""
     wanted = chosen.get("caption")
     own: dict[str, list[Path]] = defaultdict(list)
     notes = []

@@ -38,7 +38,7 @@ class FileLookup:
         self.expect(names)
 
     def expect(self, names: Iterable[str]) -> None:
-        """Begin a table that lists these ``names``: a file never goes to another row's name."""
+        """Register a table's file names, so that no row is matched with another row's file."""
         listed = {_without_suffix(_normal(name)) for name in names}
         self._listed = Counter(
             t for name in tracked(listed, "indexing names") for t in _tails(name)
@@ -124,6 +124,6 @@ def _without_suffix(name: str) -> str:
 
 
 def _tails(name: str) -> list[str]:
-    """``a/b/c``, ``b/c`` and ``c``, without case."""
+    """The case-folded endings of a path: ``a/b/c``, ``b/c`` and ``c``."""
     parts = name.casefold().split("/")
     return ["/".join(parts[start:]) for start in range(len(parts))]

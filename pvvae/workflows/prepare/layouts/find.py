@@ -55,8 +55,8 @@ CAMERA_NUMBERS = 19
 """Numbers in each line but the first of RealEstate10K's text files: a time in microseconds, and 18
 of the camera. The first line is the address of the video on YouTube."""
 STRAYS = 20
-"""Text files beside them that are none of a camera, such as lists of videos that are gone. Ours:
-where there are more, and more than cameras, it is other data, which may have a million of them."""
+"""How many non-camera text files (such as lists of lost videos) RealEstate10K may have. Ours: with
+more, and more than camera files, it is another data set, which may have a million of them."""
 
 
 def find_any(
@@ -77,7 +77,7 @@ def find_any(
         columns: names of the table's columns, by field of ``Columns``.
         split: which of a data set's numbered splits is used.
         frame_folders: every folder of images is one video.
-        only: videos or images; the other is passed over.
+        only: list only "videos" or only "images".
         skip_unreadable: a damaged table of Kinetics, UCF101 or ImageNet is no error, but one of
             the result's ``faults``, as other annotation files in a folder are.
 
@@ -137,7 +137,7 @@ def find_any(
 
 
 def _warned(found: FoundSources, folder: Path, lines: Iterable[str]) -> FoundSources:
-    """With these notes about a table in ``folder``, which a pipeline's check repeats."""
+    """Add ``lines`` as notes and as warnings about ``folder``, for a pipeline's check."""
     faults = [Fault(str(folder), line, "warning") for line in lines]
     return replace(found, notes=(*found.notes, *(one.text for one in faults))).with_faults(faults)
 
@@ -152,7 +152,7 @@ def _required(table: Path, faults: list[Fault]) -> Iterator[None]:
 
 
 def _split_above(place: Path, found: FoundSources) -> Iterator[str]:
-    """A line if a table beside the folder holds out videos that would be trained on."""
+    """Yield a warning if a table beside the folder holds out videos that would be trained on."""
     above = Path(os.path.normpath(place / ".."))
     for path in () if found.held_out else sorted(above.glob("[!.]*.*")):
         if path.suffix.lower() in TABLE_SUFFIXES and side_in(path.stem) and path.is_file():
@@ -170,7 +170,7 @@ def _tables_alone(place: Path) -> tuple[Path, ...]:
 
 
 def _other_split(table: Path, files: Path | None, columns: Mapping[str, str]) -> list[str]:
-    """A line if a table of training videos has one of held-out videos beside it."""
+    """A warning if a training table has an unread table of held-out videos beside it."""
     if side_in(table.stem) is not False:
         return []
     others = sorted(p for p in table.parent.glob(f"[!.]*{table.suffix}") if side_in(p.stem))
@@ -187,7 +187,7 @@ def _find_files(
     frame_folders: bool,
     only: Only | None,
 ) -> FoundSources:
-    """All videos and images that lie in a folder themselves; damaged tables go to ``faults``."""
+    """List the videos and images in a folder, outside tars; damaged tables go to ``faults``."""
     tables, found = _kinetics(place), []
     for path in tables:
         with _required(path, faults):
@@ -299,7 +299,7 @@ def _validation_classes(folder: Path) -> dict[str, str]:
 
 
 def _by_folders(place: Path, found: FoundSources, faults: list[Fault]) -> FoundSources:
-    """The sources of folders called train and val: held out is what lies in the latter."""
+    """Apply the split given by folders such as train and val, unless there already is one."""
     root = split_folder(source.name for source in found.sources)
     if root is None or found.held_out:
         return found

@@ -136,7 +136,7 @@ def split_folder(names: Iterable[str]) -> PurePath | None:
 # --- Numbered frames
 
 FEWEST_FRAMES = 5
-"""Images in a sequence: the shortest clip that is not an image."""
+"""The fewest numbered images that count as a sequence: the length of the shortest video clip."""
 REGULAR = 0.8
 """Share of the steps from one number to the next that must be near the usual step. Ours: counters
 and timestamps pass with a few frames missing, and random IDs such as ImageNet's do not."""

@@ -119,7 +119,7 @@ def lerobot_roots(place: Path, paths: Iterable[Path] = ()) -> list[Path]:
 
 
 def _is_root(folder: Path) -> bool:
-    """Either sign is enough, so that a damaged data set is refused, not packed as plain files."""
+    """Whether a folder is a LeRobot data set, even a damaged one, which must be refused."""
     if not os.path.isfile(folder / INFO):
         return False
     if any(os.path.exists(folder / "meta" / name) for name in ("episodes", "episodes.jsonl")):
@@ -167,7 +167,7 @@ def with_episodes(place: Path, roots: Sequence[Path], files: FoundSources) -> Fo
 
 
 def _episodes(info: Info, place: Path, here: Path) -> FoundSources:
-    """The episodes of one data set whose videos belong below ``place``, which is ``here``."""
+    """One data set's episodes with videos below ``place``, whose absolute path is ``here``."""
     sources, held_out, cameras = [], set(), set()
     seen: set[int] = set()
     several = 0
@@ -313,5 +313,5 @@ def _tasks(row: Row) -> list[str]:
 
 
 def _absolute(path: Path) -> Path:
-    """Links are not followed: in Hugging Face's cache, every file is a link to a blob."""
+    """The absolute path with links unresolved, since Hugging Face's cache links to blobs."""
     return Path(os.path.abspath(path))

@@ -19,11 +19,11 @@ from pvvae.workflows.prepare.sources import LOOSE, Fault, FoundSources, Source
 
 TIME_ROLES = ("times", "start", "start_frame", "end", "end_frame")
 PROBED = 20
-"""Files whose lengths tell whether a table's clips are trimmed already."""
+"""About how many files are probed to tell whether a table's clips are already trimmed."""
 SHOWN = 12
-"""Lines on the columns of tables, and on tables that are not used; HMDB51 has 153 of them."""
+"""The most notes shown about table columns, and about unused tables; HMDB51 has 153 tables."""
 NO_CLASS = re.compile(r"train|val|test|video|clip|part|chunk|shard|batch|^[\d_-]+$", re.IGNORECASE)
-"""In the names of folders into which a download is divided."""
+"""Matches the names of folders that only divide a download and are not classes."""
 
 
 def with_tables(
@@ -34,7 +34,7 @@ def with_tables(
     split: int | None = None,
     files: Path | None = None,
 ) -> FoundSources:
-    """The sources of a folder, with what its tables say.
+    """Apply the splits, classes and captions in a folder's tables to its sources.
 
     Args:
         found: the sources and tables that were found in the folder.
@@ -102,7 +102,7 @@ def _held_out(found: FoundSources, tables: Sequence[Table], notes: list[str]) ->
 
 
 def _lists_whole_files(table: Table) -> bool:
-    """Whether a table's times only say where in their films the files were cut from."""
+    """Whether the files are already trimmed to the start and end times that a table lists."""
     if any(len(rows) > 1 for rows in table.rows.values()):
         return False
     parts = [row for (row,) in table.rows.values() if row.seconds or row.may_be_cut]
@@ -116,7 +116,7 @@ def _lists_whole_files(table: Table) -> bool:
 def _described(
     found: FoundSources, whole: Sequence[Table], tables: Sequence[Table]
 ) -> FoundSources:
-    """With the captions of the tables of ``whole`` files, and the source videos of all."""
+    """Add captions from the ``whole`` tables, and source videos from all ``tables``."""
     captions: dict[str, list[str]] = defaultdict(list)
     for table in whole:
         for name, rows in table.rows.items():
@@ -142,7 +142,7 @@ def _with_classes(
     *,
     is_asked: bool,
 ) -> FoundSources:
-    """The first table that gives a file a class counts, unless the folders are the classes."""
+    """Label each file from the first table that has its class, unless folders give classes."""
     own = {source.name: source.label for source in found.sources}
     folders = set(filter(None, own.values()))
     given = [{n: r[0].label for n, r in table.rows.items() if r[0].label} for table in tables]
@@ -175,7 +175,7 @@ def _with_classes(
 
 
 def _in_parts(found: FoundSources, tables: Sequence[Table], notes: list[str]) -> FoundSources:
-    """The parts that the tables list, in place of the files."""
+    """Replace the whole files by the segments that the tables list."""
     if not tables:
         return found
     files = {source.name: source for source in found.sources}

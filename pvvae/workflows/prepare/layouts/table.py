@@ -48,7 +48,7 @@ LISTS, PROMPTS = ("videos.txt", "images.txt"), ("prompts.txt", "prompt.txt", "ca
 
 @dataclass(frozen=True, kw_only=True)
 class Columns:
-    """Which column of a table says what; None where none does."""
+    """The name of the table column for each role; None if the table has no such column."""
 
     file: str
     """A path, or the name of a file with or without its ending."""
@@ -63,7 +63,7 @@ class Columns:
     """The frame after the last."""
     label: str | None = None
     split: str | None = None
-    """"train", or what data sets call the other side."""
+    """The split: "train", or a held-out name such as "val" or "test"."""
     video: str | None = None
     """The video that clips were cut from: those of one video are on one side of the split."""
     caption: str | None = None
@@ -71,12 +71,12 @@ class Columns:
 
 
 def choose_columns(path: Path, names: Sequence[str], chosen: Mapping[str, str]) -> Columns:
-    """The columns of a table by their names.
+    """Assign a table's columns to their roles, by their names.
 
     Args:
         path: the table's file.
         names: the names of all its columns.
-        chosen: what the user says, by field of :class:`Columns`.
+        chosen: the column names that the user gave, by field of :class:`Columns`.
 
     Raises:
         ConfigError: if no column has files, or a chosen one is missing.
@@ -191,7 +191,7 @@ def table_sources(
 
 
 def _film_column(names: Sequence[str], rows: Sequence[Row], columns: Columns) -> str | None:
-    """The column that joins most clips: MSR-VTT's ``video_id`` is the clip, ``url`` its film."""
+    """The source-video column that groups most clips: in MSR-VTT ``url``, not ``video_id``."""
     usual = matching(names, COLUMN_NAMES["video"])
     if columns.video is None or len(usual) == 1:
         return columns.video
@@ -201,7 +201,7 @@ def _film_column(names: Sequence[str], rows: Sequence[Row], columns: Columns) ->
 
 
 def _merged(rows: list[Row], columns: Columns, texts: Sequence[str]) -> list[Row]:
-    """One row for those that differ only in their captions, so that each file is looked up once."""
+    """Merge rows that differ only in their captions, so that each file is looked up once."""
     if not texts or columns.times:
         return rows
     roles = [name for role, name in vars(columns).items() if name and role != "caption"]
@@ -239,7 +239,7 @@ def _with_prompts(rows: Sequence[Row], path: Path, table: TableReader) -> list[R
 
 
 def _doubts(rows: Sequence[Row], columns: Columns) -> Iterator[str]:
-    """A line for each kind of cell that may not mean what it is taken for."""
+    """Yield warnings about empty file names, unknown splits and classes differing in case."""
     spellings: dict[str, str] = {}
 
     def is_respelled(label: str) -> bool:
@@ -306,7 +306,7 @@ def _sources(
 
 
 def _times(row: Row, columns: Columns) -> Sequence[tuple[float, float | None]]:
-    """Pairs of seconds; none where the whole file is meant."""
+    """A row's (start, end) times in seconds; empty if it means the whole file."""
     if pairs := row.pairs(columns.times):
         return pairs
     start, end = row.seconds(columns.start), row.seconds(columns.end)

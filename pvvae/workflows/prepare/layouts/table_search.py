@@ -42,20 +42,20 @@ UNRELATED = re.compile(
     r"|history|prediction|report|summary|error|readme|note|licen[cs]e|requirement)s?(?![a-z])",
     re.IGNORECASE,
 )
-"""Words that outweigh the rest of a name, as in ``train_log.csv``."""
+"""Words that mark a file as unrelated to annotations, as in ``train_log.csv``."""
 CONTENTS = (
     *COLUMN_NAMES["label"],
     *COLUMN_NAMES["caption"],
     *COLUMN_NAMES["split"],
     *sorted(HELD_OUT),
 )
-"""Columns and JSON keys whose values the clips would lose."""
+"""Column names and JSON keys that indicate classes, captions or a split."""
 PLACEHOLDERS = {
     "version https://git-lfs": "is only a pointer of Git LFS; run `git lfs pull`",
     "<!doctype html": "is a web page, not a table; download it again",
     "<html": "is a web page, not a table; download it again",
 }
-"""How the files begin that failed downloads leave."""
+"""The first characters of files left by failed downloads, each with its error message."""
 OTHER_TABLES = re.compile(r"(.+?)\.(xlsx?|ods|arrow|feather|(csv|tsv|jsonl?)\.gz|ya?ml)", re.I)
 """Formats that hold tables and are not read. Pickles and XML files hold other things as often."""
 
@@ -176,7 +176,7 @@ def _head(path: Path, size: int) -> str | None:
 # --- Searching for tables
 
 LARGEST_JSON = 2**28
-"""Bytes of a ``.json`` that is still looked into; it must be read whole."""
+"""The size limit in bytes for examining a ``.json`` file, which must be read whole."""
 HEAD_ROWS = 200
 """How much of a file is examined to tell what it is about."""
 SENTENCE = re.compile(r"[^\W\d],? [^\W\d]+,? \w")
@@ -205,7 +205,7 @@ def is_metadata(path: Path) -> bool:
 
 
 def prepare_command(source: Path, files: Path | None, columns: Mapping[str, str]) -> str:
-    """A command to paste, in backticks."""
+    """A ``pvvae data prepare`` command to suggest in a message, in backticks."""
     words = ["pvvae", "data", "prepare", str(source), "OUT"]
     words += ["--files", str(files)] if files else []
     words += ["--columns", *map("=".join, columns.items())] if columns else []
@@ -239,7 +239,7 @@ class TableSearch:
         return prepare_command(self._place, self._files, {**self._chosen, **columns})
 
     def tables(self, split: int | None) -> Iterator[Table]:
-        """Those that list some of the files, ``metadata`` first.
+        """Yield the tables that list some of the folder's files, ``metadata`` first.
 
         Raises:
             ConfigError: if the data set has numbered splits, and ``split`` is none of them.
@@ -276,7 +276,7 @@ class TableSearch:
             self.faults.append(Fault(str(path), self.problems[-1], "warning"))
 
     def _split_alone(self, path: Path) -> Table | None:
-        """The files that begin the lines of a held-out table which is otherwise not understood."""
+        """Recover only the split from an unparsable held-out table, using its first column."""
         lookup, cells = self._lookup(self._folder_of(path)), list(first_cells(path))
         if cells[-1:] in ([str(len(cells) - n)] for n in range(3)):  # they number the rows
             return None
@@ -312,7 +312,7 @@ class TableSearch:
         return sorted(filter(is_candidate, found.tables), key=lambda p: (not is_metadata(p), p))
 
     def _of_fold(self, paths: list[Path], split: int | None) -> list[Path]:
-        """Without the tables of a data set's other splits."""
+        """Drop the tables of numbered splits other than ``split`` (by default, the first)."""
         sided = (path for path in paths if self._side(path) is not None)
         folds = {path: fold_in(str(path.relative_to(self._place))) for path in sided}
         there = sorted({n for path, n in folds.items() if n is not None and self._side(path)})
@@ -333,7 +333,7 @@ class TableSearch:
         return next((one for one in said if one is not None), None)
 
     def _is_expected(self, path: Path) -> bool:
-        """Whether its name promises a table of videos; many a metadata.json is of the whole set."""
+        """Whether the name implies a table of videos; a metadata.json often is not one."""
         return self._side(path) is not None or (is_metadata(path) and path.suffix != ".json")
 
     def _read(self, path: Path) -> Table | None:
@@ -401,7 +401,7 @@ class TableSearch:
         return rows
 
     def _without_files(self, path: Path, names: Sequence[str], head: Sequence[Row]) -> ConfigError:
-        """What helps with a table in which no file was found."""
+        """The error, with a remedy, for a table in which none of the folder's files was found."""
         if self._videos.names_video(next(first_cells(path), "")):
             return UnknownFormError(
                 f"{path}: has no header; save it as CSV, with a first line such as path,label"

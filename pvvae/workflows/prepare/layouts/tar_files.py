@@ -77,7 +77,7 @@ def tar_sources(folder: Path, *, caption: str | None = None) -> FoundSources:
 
 
 def _suffix(extension: str) -> str:
-    """What kind of file a member is: KEY.left.png is a PNG."""
+    """The last suffix of a tar member's extension: ``.png`` for ``KEY.left.png``."""
     return f".{extension.rpartition('.')[2]}"
 
 
@@ -107,7 +107,7 @@ def _facts(
 
 
 def _without_facts(sources: list[Source], untold: list[Source]) -> tuple[list[Source], str]:
-    """What to use where the JSON of some samples cannot be read, and a line that says so.
+    """The sources to keep when the JSON of some (``untold``) is unreadable, and a note on it.
 
     Where others have a class or a video, these are left out: one without a class would take it from
     all, and a clip whose video is not known could be measured on while its neighbours are learned.
