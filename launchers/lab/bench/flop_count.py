@@ -29,7 +29,7 @@ def declare(parser: argparse.ArgumentParser) -> None:
 
 
 def run(arguments: argparse.Namespace) -> dict[str, Any]:
-    """Count.
+    """Count the parameters and FLOPs of each model, without running it.
 
     Returns:
         ``ratios``: of FLOPs for each pair of models; ``models``: for each, half and resolution,

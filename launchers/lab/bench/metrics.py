@@ -138,7 +138,7 @@ def declare(parser: argparse.ArgumentParser) -> None:
 
 
 def run(arguments: argparse.Namespace) -> dict[str, Any]:
-    """Measure.
+    """Measure FVD's time and memory, or the cost of artefact measures with ``--artefacts``.
 
     Returns:
         ``ratios``: ``fvd/bare``, above 1 if FVD were faster; ``overhead``, FVD's time as a multiple

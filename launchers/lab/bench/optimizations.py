@@ -60,7 +60,7 @@ def declare(parser: argparse.ArgumentParser) -> None:
 
 
 def run(arguments: argparse.Namespace) -> dict[str, Any]:
-    """Measure.
+    """Time each optimization ("lever") against the same work without it.
 
     Returns:
         ``ratios``: of each lever, ``with/without``, above 1 where it is faster with it;
@@ -178,7 +178,7 @@ def _padding(clip: tuple[int, int, int]) -> Lever:
 
 
 def _grouped(clip: tuple[int, int, int]) -> Lever:
-    """Encode without gradients, or with them enabled where no tensor requires any."""
+    """Compare encoding group by group (autograd off) with encoding all at once (autograd on)."""
     import torch
 
     model = builder("tiny/cnn", (1, 3, *clip))().eval().requires_grad_(False)

@@ -9,16 +9,16 @@ from pvvae.workflows.evaluate.timing.rounds import interleaved
 
 @dataclass(frozen=True)
 class Ratio:
-    """How fast the first is beside the second; above 1 it is faster."""
+    """The speed ratio of two timed candidates; above 1, the first is faster."""
 
     value: float
     """Median of the second's seconds over median of the first's."""
     quartiles: tuple[float, float]
     """Quartiles of the ratios block by block."""
     first: float
-    """Median seconds a step."""
+    """The first candidate's median seconds per step."""
     second: float
-    """Median seconds a step."""
+    """The second candidate's median seconds per step."""
     blocks: int
 
     @classmethod

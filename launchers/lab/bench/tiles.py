@@ -88,7 +88,7 @@ def _write_looped(source: Path, path: Path, frames: int) -> None:
 
 
 def _measured(words: list[str]) -> dict[str, Any]:
-    """The operating system's account of one command, and the peak that it reports itself."""
+    """Run ``pvvae reconstruct``, and return its peak memory, CPU time, PSNR and tiling."""
     command = [sys.executable, "-m", "launchers", "reconstruct", *words]
     with subprocess.Popen(
         command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True
@@ -315,7 +315,7 @@ TABLES = {
     "speed": speed_table,
 }
 SEAM_PIXELS = 16
-"""Pixels to both sides of an edge. Ours: a latent cell, which is all of an overlap of 32."""
+"""A seam's width on each side of a tile edge. Ours: one latent cell, covering an overlap of 32."""
 
 
 def declare(parser: argparse.ArgumentParser) -> None:

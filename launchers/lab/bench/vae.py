@@ -59,7 +59,7 @@ def declare(parser: argparse.ArgumentParser) -> None:
 
 
 def run(arguments: argparse.Namespace) -> dict[str, Any]:
-    """Measure, with fresh weights: speed does not depend on them.
+    """Measure each VAE's speed and memory, with random weights, which do not affect speed.
 
     Returns:
         ``ratios``: of reconstruction for each pair of models as ``a/b``, and of each part as

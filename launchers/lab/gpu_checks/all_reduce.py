@@ -28,7 +28,7 @@ def bus_rate(size: int, seconds: float, *, processes: int) -> float:
 
 
 def _seconds(size: int, device: torch.device) -> float:
-    """The fastest of some sums of ``size`` bytes, after one that is not counted."""
+    """The shortest time of several all-reduces of ``size`` bytes, after one warm-up."""
     summed, spent = torch.zeros(size // 4, device=device), []
     for _ in range(ROUNDS + 1):
         dist.barrier()

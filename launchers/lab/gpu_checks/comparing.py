@@ -53,13 +53,13 @@ def median_seconds(works: Mapping[str, Callable[[], object]]) -> dict[str, float
 
 
 NOISE = 0.02
-"""Standard deviation of what is added to weights: that of a fresh linear layer."""
+"""The standard deviation of the noise added to weights, as in a newly initialised linear layer."""
 NetworkT = TypeVar("NetworkT", bound=nn.Module)
 BuiltT = TypeVar("BuiltT", bound=nn.Module, covariant=True)
 
 
 class NetworkConfig(Protocol[BuiltT]):
-    """What every network's config can do."""
+    """Any config that can build a network."""
 
     def build(self) -> BuiltT:
         """The network, with fresh weights from torch's current generator."""

@@ -41,7 +41,8 @@ from pvvae.workflows.evaluate.timing.speed import now
 # --- Decoding overlapped with denoising
 
 DECODING_SIZES = {"cuda": ("cnn", "latte", 16, 16, 100), "cpu": ("tiny/cnn", "tiny/latte", 2, 4, 2)}
-"""Backbone, denoiser, samples at once, latent cells of an edge, steps: the paper's, or tiny."""
+"""By device: the backbone, denoiser, batch size, latent side and sampling steps. A GPU gets the
+paper's sizes, and a CPU tiny ones."""
 GROUPS = 5
 """Latent frames of 17 frames at a stride of four."""
 BLOCKS = 3
@@ -80,7 +81,7 @@ def hidden(denoising: float, decoding: float, both: float) -> float:
 
 
 def _generation() -> tuple[Generation, int]:
-    """Fresh networks, which do not matter for speed, and how many samples are made at once."""
+    """A sampling pipeline with random weights, which do not affect speed, and its batch size."""
     device = distributed.device()
     backbone_name, latte, batch, cells, steps = DECODING_SIZES[device.type]
     backbone, denoiser = shipped_backbone(backbone_name).build(), shipped_denoiser(latte).build()
@@ -123,7 +124,7 @@ MOST_GRAPH_ERROR = 1e-3
 
 
 def sampling_graph() -> Iterator[Figure]:
-    """Latte-XL/1's velocity at both batches: the error, and how much faster it is."""
+    """Measure the error and speed-up of Latte-XL/1 as a CUDA graph, at both batch sizes."""
     torch.manual_seed(0)
     config = shipped_denoiser("latte")
     network, channels = config.build().eval().to(distributed.device()), config.latent_channels
@@ -158,9 +159,9 @@ def _pass(network: Denoiser, batch: int, channels: int) -> tuple[torch.Tensor, f
 # --- Large clips: in chunks, in tiles, and exported
 
 LARGE_CLIP_SIZES = {"cuda": ("cnn", 33, 17, 512, 256, 64), "cpu": ("tiny/cnn", 9, 5, 64, 32, 16)}
-"""Backbone, frames in all and of a chunk, edge of the picture and of a tile, overlap."""
+"""By device: the backbone, clip length, chunk length, frame size, tile size and tile overlap."""
 MOST_STREAM_ERROR = 1.0
-"""Levels, of 255: another order of sums may round a value to its neighbour."""
+"""The allowed streaming error in 8-bit levels: another summation order may round differently."""
 MOST_EXPORT_ERROR = 1e-5
 """Relative error of an exported program in fp32. Ours: the same kernels, in another order."""
 
@@ -231,14 +232,14 @@ PROVIDERS: dict[str, Any] = {
     "cpu": "CPUExecutionProvider",
 }
 RunGraph = Callable[[Graph, Sequence[Tensor]], list[Tensor]]
-"""One graph's outputs."""
+"""A function that runs a graph on its inputs and returns the outputs."""
 MOST_ONNX_ERROR = 1e-4
 """Relative error in fp32: the tolerance of ``tests/pvvae/autoencoder/export``."""
 
 
 @torch.no_grad()
 def onnx() -> Iterator[Figure]:
-    """Each graph's results beside torch's, on the same device."""
+    """Compare each exported graph's outputs in onnxruntime with torch's, on the same device."""
     provider = _provider()
     for name, size, later in ONNX_CASES[distributed.device().type]:
         config = shipped_backbone(name)
@@ -390,7 +391,7 @@ def _run(pipeline: Any, *, output_type: str) -> Tensor:
 
 
 def _by_hand(pipeline: Any) -> Tensor:
-    """Frames as :func:`_run` gives them, by the backbone itself."""
+    """Decode the pipeline's latents with the backbone directly, in the format of :func:`_run`."""
     vae = pipeline.vae
     latents = _run(pipeline, output_type="latent").to(vae.dtype)
     pixels: Tensor = vae.vae.backbone.decode(latents * STD + MEAN)

@@ -82,7 +82,7 @@ def _low_logits(width: int, device: str, dtype: torch.dtype) -> tuple[Tensor, Te
 
 
 def many_sequences() -> Iterator[Figure]:
-    """Latte's attention in time: a sequence for each place, a token for each group."""
+    """Check and time attention over very many short sequences, as in Latte's temporal blocks."""
     device, dtype = _device_and_dtype()
     inputs = _inputs(MANY, 1, 5, 8 if device == "cpu" else 72, device=device, dtype=dtype)
     ways: dict[str, Attend] = {"plain products": lambda q, k, v, _: short_attention(q, k, v)}
@@ -111,7 +111,7 @@ def block_causal() -> Iterator[Figure]:
 
 
 def usable_kernels(device: str) -> Iterator[tuple[Backend, Kernel]]:
-    """All by name; on a CPU without flex, which would be compiled for minutes and tell nothing."""
+    """Yield the attention kernels by name. A CPU skips flex, which compiles there for minutes."""
     for name, kernel in KERNELS.items():
         if device == "cuda" or name != COMPILED:
             yield name, kernel
@@ -158,7 +158,7 @@ def _inputs(
 
 
 def _milliseconds(kernel: Attend, inputs: tuple[Tensor, Tensor, Tensor], mask: Mask) -> float:
-    """The fastest of some passes, after one that is not counted."""
+    """The milliseconds of the fastest of several forward passes, after one warm-up."""
     spent = []
     with torch.no_grad():
         for _ in range(ROUNDS + 1):
@@ -173,11 +173,11 @@ def _milliseconds(kernel: Attend, inputs: tuple[Tensor, Tensor, Tensor], mask: M
 # --- Compiled networks
 
 COMPILERS = {"cuda": "inductor", "cpu": "eager"}
-"""On a CPU inductor compiles C++ for minutes; where a graph breaks is found without it."""
+"""Compiler backends. On a CPU, inductor takes minutes, and eager finds graph breaks too."""
 Pass = tuple[Callable[..., Any], tuple[Any, ...]]
-"""What is compiled, and what it is called with."""
+"""A function to compile, and its arguments."""
 Case = tuple[ViTConfig | LatteConfig, Callable[[Any, torch.dtype], Pass]]
-"""A network, and its pass in a precision."""
+"""A network's config, and a function that builds its ``Pass`` for a given dtype."""
 
 
 def compiled_kernels() -> Iterator[Figure]:
@@ -284,7 +284,7 @@ def packed() -> Iterator[Figure]:
 
 
 def _speed(kernel: str, network: ViT, clips: Sequence[Tensor]) -> Iterator[Figure]:
-    """Seconds of one row, over those of the clips alone and of a batch of the largest."""
+    """The time to encode packed clips, relative to encoding them singly or as a padded batch."""
     largest = [max(sizes) for sizes in zip(*(clip.shape for clip in clips), strict=True)]
     padded = clips[0].new_zeros(len(clips), *largest[1:])
     seconds = median_seconds(
@@ -383,9 +383,12 @@ def _device() -> str:
 TINY = ("tiny/cnn", (1, 3, 5, 32, 32))
 """Backbone and clip whose numbers are compared."""
 TIMED = {"cuda": ("cnn", (1, 3, 17, 128, 128)), "cpu": TINY}
-"""A quarter of the paper's pixels: with them all, plain order may not fit into a GPU."""
+"""The timed backbone and clip. It has a quarter of the paper's pixels, since channels first may
+not fit into a GPU at full size."""
 MOST_CHANNELS_LAST_TIME = {"cuda": 1.0, "cpu": None}
-"""Times the seconds of plain order. Ours: else ``arch/cnn.py`` should not ask for channels last. A
+"""The largest allowed ratio of channels-last to channels-first ("plain order") time.
+
+Ours: if it is slower, ``arch/cnn.py`` should not ask for channels last. A
 CPU's convolutions give plain order whatever they get (torch 2.13), and are as fast with either."""
 
 

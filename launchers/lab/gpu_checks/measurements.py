@@ -14,7 +14,7 @@ MODULES = {
     for words in (*check.on_gpu, *check.on_cpu)
     if words[0] == "measure"
 }
-"""Where each measurement is. Only its module is imported: some take seconds."""
+"""The module of each measurement. It is imported only when needed, since some take seconds."""
 FEW = 9
 """The most figures that a summary lists. Ours: as many as one can read in a line."""
 

@@ -23,14 +23,14 @@ LOW_RANK = 6
 MOST_ERROR = 0.1
 """Relative error of an update of full rank. Ours: five times what bf16 gives on a CPU."""
 MOST_GAIN = 1.3
-"""The largest singular value of an update, of which 1.2 is the exact iteration's."""
+"""The largest allowed singular value of an update; the exact iteration reaches 1.2."""
 RATE = 0.01
 FIGURE = "figure: "
 """Begins the lines in which a group's first process passes on its figures."""
 
 
 def muon() -> Iterator[Figure]:
-    """The iteration on this device, then a step on all of the node's GPUs, or two CPU processes."""
+    """Check Muon's orthogonalisation, then a step on all the node's GPUs or two CPU processes."""
     yield from iteration()
     if torch.cuda.device_count() == 1:
         start()

@@ -16,7 +16,7 @@ PATIENCE = 120.0
 
 
 def told_by_group(module: str) -> list[str]:
-    """The lines that rank 0 of a group prints, each process of which is ``python -m MODULE``.
+    """Run ``python -m MODULE`` as a process group, and return the lines that rank 0 prints.
 
     Raises:
         ConfigError: if the processes fail or time out.

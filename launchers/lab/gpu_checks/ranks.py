@@ -19,7 +19,7 @@ SIDE = 512
 
 
 def ranks() -> Iterator[Figure]:
-    """One process for each GPU, or two, each timed at the same product."""
+    """Find slow ranks by timing one matrix product in a process per GPU (at least two)."""
     (line,) = told_by_group("launchers.lab.gpu_checks.ranks")
     yield from judge([float(word) for word in line.split()])
 

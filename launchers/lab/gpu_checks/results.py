@@ -20,7 +20,7 @@ NOT_POSSIBLE = 4
 
 
 class NotPossibleError(Exception):
-    """Says what a measurement needs that is not here."""
+    """Raised when this machine lacks something that a measurement needs."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -31,7 +31,7 @@ class Figure:
     value: float
     unit: str = ""
     most: float | None = None
-    """What the value may be at most; None is a figure without a bound."""
+    """The upper bound on the value; None if it has no bound."""
 
     @property
     def right(self) -> bool:
@@ -54,12 +54,12 @@ State = Literal["pass", "fail", "unfinished", "not possible here"]
 
 @dataclass(frozen=True, kw_only=True)
 class GpuCheck:
-    """A question to a machine, and the programs that answer it; exit status 0 is a pass."""
+    """A check of a machine, with the programs that carry it out; exit status 0 is a pass."""
 
     name: str
     asks: str
     bound: str
-    """What must hold."""
+    """The condition for passing, in words."""
     source: str
     """Where the bound is from."""
     on_gpu: tuple[Words, ...] = ()
@@ -69,7 +69,7 @@ class GpuCheck:
     gpus: int = 1
     """The number of GPUs that ``on_gpu`` needs."""
     wants: str = "a GPU"
-    """What is missing where there is no program."""
+    """The missing requirement to report if the check has no program for this machine."""
 
 
 @dataclass(frozen=True, kw_only=True)

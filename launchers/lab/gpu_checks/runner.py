@@ -120,7 +120,7 @@ def _used() -> float:
 
 
 def programs_here(check: GpuCheck) -> tuple[tuple[Words, ...], str]:
-    """The programs of a check on this machine, or none and why."""
+    """A check's programs for this machine, and the reason if none can run."""
     import torch
 
     gpus = torch.cuda.device_count()
@@ -138,7 +138,7 @@ def programs_here(check: GpuCheck) -> tuple[tuple[Words, ...], str]:
 
 
 def _run(words: Words, *, seconds: float) -> tuple[State, str]:
-    """Run a program to its end or for some seconds: how it ended, and its last line."""
+    """Run a program with a time limit, and return its state and its summary line."""
     command = [*PROGRAMS[words[0]], *words[1:]]
     with hold_lifeline() as lifeline:
         process = subprocess.Popen(

@@ -52,11 +52,11 @@ class StageSteps:
     seconds: float
     """Seconds per step, excluding the wait for data."""
     share: float
-    """FLOP/s of a step over those of a large matrix product here."""
+    """A step's FLOP/s as a fraction of a large matrix product's on this device."""
     peak: int
     """Peak bytes of tensors; 0 on a CPU, whose allocator does not count."""
     planned: int
-    """Bytes by ``pvvae plan``."""
+    """The peak bytes that ``pvvae plan`` predicts."""
 
 
 def stage_steps(path: Path, overrides: Sequence[str], divisor: int) -> StageSteps | None:
@@ -120,11 +120,11 @@ STAGES = {
     "cpu": ("tiny/cnn/predictive", "tiny/vit/predictive", "tiny/cnn/latte"),
 }
 MOST_MEMORY_ERROR = 0.10
-"""Share of the plan by which memory may differ. Ours: less than what fragments take."""
+"""The allowed relative error of the planned memory. Ours: less than is lost to fragmentation."""
 LEAST_LATTE_SHARE = 0.45
-"""Share of a matrix product that Latte must reach on a GPU. Ours: what its FLOPs' kinds allow."""
+"""The share of peak matmul FLOP/s that Latte must reach on a GPU. Ours, from its operator mix."""
 TrySize = Callable[[int], StageSteps | None]
-"""Steps with a batch divided by a number; None where it does not fit."""
+"""A function that measures steps at the batch size over a divisor; None if out of memory."""
 
 
 def paper_steps() -> Iterator[Figure]:
@@ -134,7 +134,7 @@ def paper_steps() -> Iterator[Figure]:
 
 
 def planned_memory() -> Iterator[Figure]:
-    """Each network with everything recomputed in the backward pass: memory alone."""
+    """Compare each network's peak memory with the plan, under full activation checkpointing."""
     for name in _stages():
         found = steps_of(name, "engine.activation_checkpointing=all")
         yield from (figure for figure in found if figure.most)
@@ -254,7 +254,7 @@ def pause(engine: Engine, step: Callable[[], None], folder: Path) -> Iterator[Fi
 
 
 def _state(engine: Engine) -> checkpoints.Write:
-    """Copies of what a training stage keeps of a network."""
+    """Snapshot the engine's state, and return a function that writes it as a checkpoint."""
     return partial(write_snapshot, {"vae": engine.snapshot()}, {})
 
 
@@ -277,7 +277,7 @@ nothing is copied meanwhile."""
 
 
 def copied_ahead() -> Iterator[Figure]:
-    """Batches that are sent when their step begins, then batches that are sent one ahead."""
+    """Compare a step's wait for its batch with and without prefetching to the device."""
     most = MOST_COPY_WAIT[distributed.device().type]
     late, _ = waits(iter)
     early, wrong = waits(one_ahead)
@@ -287,7 +287,7 @@ def copied_ahead() -> Iterator[Figure]:
 
 
 def waits(order: Callable[[Iterable[SentClips]], Iterator[SentClips]]) -> tuple[float, int]:
-    """Median seconds that a step waits for its clips, by the GPU's clock; how many were wrong.
+    """A step's median wait for its clips in GPU seconds, and the number of corrupted batches.
 
     Args:
         order: hands over the batches; taking one from it sends it.

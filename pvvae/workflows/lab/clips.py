@@ -42,11 +42,11 @@ class ClipQuestion:
     pictures: Path | None = None
     """Folder of the pictures that scenes were made of; None are the packaged ones."""
     part: Split | None = None
-    """Some of Sintel's scenes; None is all."""
+    """The split of Sintel's scenes to use; None uses all scenes."""
 
 
 class AnalysedClips:
-    """Clips 0 .. N - 1, read when they are asked for."""
+    """The clips of an analysis, with their optical flow, read on demand by index."""
 
     def __init__(self, question: ClipQuestion, *, notes: Path | None = None) -> None:
         """Draw the clips, and choose the source of their flow.
@@ -77,7 +77,7 @@ class AnalysedClips:
         )
         raft = Raft(q.raft) if q.flow == "raft" else None
         self.estimate: Callable[[Frames], Flow] = raft or estimated_flow
-        """Flow of frames (T, H, W, 3) whose truth is not known."""
+        """Estimates the optical flow of frames (T, H, W, 3) that have no ground truth."""
         self._estimated_by = raft.about if raft else ESTIMATE
         self._points = annotated if isinstance(annotated, TapVidClips) else None
         known = annotated if isinstance(annotated, SintelClips) else self._scenes()
@@ -138,7 +138,7 @@ class AnalysedClips:
 
     @property
     def flow_is_known(self) -> bool:
-        """Whether :meth:`flow` is the truth."""
+        """Whether :meth:`flow` returns the ground truth rather than an estimate."""
         return self._known is not None
 
     @property
@@ -156,7 +156,7 @@ class AnalysedClips:
         return self._points.tracks(self.drawn.chosen[i].id, frames=self.question.frames)
 
     def protocol(self) -> dict[str, Any]:
-        """What a result depends on."""
+        """The settings to record with a result: the clips, their size and the source of flow."""
         q = self.question
         of_sintel = isinstance(self._known, SintelClips)
         flow = data_sets.SINTEL_FLOW if of_sintel else TRUTH if self._known else self._estimated_by

@@ -36,9 +36,9 @@ Flow = NDArray[np.float32]
 ESTIMATE = "DIS of OpenCV, preset medium (Kroeger et al. 2016), frames enlarged to 256"
 TRUTH = "the scenes' own"
 WIDE = 256
-"""Pixels of the shorter side that frames are enlarged to, a whole number of times."""
+"""Frames are upscaled by an integer factor until their shorter side has this many pixels."""
 SMALLEST = 16
-"""Pixels below which a side has too few of DIS's patches of 8."""
+"""The smallest frame side for flow estimation; below it, too few of DIS's 8-pixel patches fit."""
 
 
 def estimated_flow(frames: Frames) -> Flow:
@@ -112,7 +112,7 @@ OUTLIERS = (1.0, 3.0, 5.0)
 
 @dataclass(frozen=True)
 class EndpointErrors:
-    """Sums over the pixels of some pairs; they add up over pairs."""
+    """Endpoint errors summed over the pixels of frame pairs; instances can be added."""
 
     total: float
     pixels: int
@@ -135,7 +135,7 @@ class EndpointErrors:
 
 
 def endpoint_errors(flow: Flow, truth: Flow) -> EndpointErrors:
-    """Errors of any number of pairs.
+    """The endpoint errors of ``flow`` against ``truth``, over any number of frame pairs.
 
     Raises:
         ConfigError: if the two differ in shape.
@@ -183,7 +183,7 @@ def read_flo(path: Path) -> Flow:
 
 
 def pooled(parts: Sequence[EndpointErrors]) -> EndpointErrors:
-    """All pixels of all pairs as one.
+    """Pool endpoint errors over all pixels of all frame pairs.
 
     Raises:
         ConfigError: if there are none.

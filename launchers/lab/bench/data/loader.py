@@ -67,7 +67,7 @@ def declare(parser: argparse.ArgumentParser) -> None:
 
 
 def run(arguments: argparse.Namespace) -> dict[str, Any]:
-    """Measure.
+    """Time the data loader against its baselines, and measure the cost of large indexes.
 
     Returns:
         ``ratios`` of the loader to each baseline, in wall-clock and CPU time, and of draws from

@@ -43,21 +43,22 @@ from pvvae.workflows.prepare.pack import pack
 # --- Decoding the same clips in three ways
 
 VIDEOS, SIDE, GROUP, FRAMES = 8, 256, 30, 17
-"""Ours: enough files to differ, the paper's side, a key frame each second, the paper's clip."""
+"""The number of videos (ours: enough to differ), the paper's frame size, the key frame interval
+(ours: one second), and the paper's clip length."""
 
 LapTimes = tuple[float, float]
 """Wall-clock seconds, and CPU seconds of this process and its children."""
 
 
 def make_videos(folder: Path, *, frames: int, videos: int = VIDEOS) -> Path:
-    """Videos of ``encode_videos``, as files in shards."""
+    """Encode synthetic videos, pack the files into shards, and return the shards' folder."""
     encode_videos(folder / "videos", frames=frames, videos=videos)
     pack(folder / "videos", folder / "shards", frames=FRAMES, short_side=SIDE, store="file")
     return folder / "shards"
 
 
 def encode_videos(folder: Path, *, frames: int, videos: int, side: int = SIDE) -> Path:
-    """Smooth noise that slides, as H.264 in MP4."""
+    """Write H.264 MP4 videos of coarse, sliding noise to ``folder``, and return that folder."""
     folder.mkdir(parents=True)
     options = {"g": str(GROUP), "preset": "ultrafast"}
     for number in range(videos):
@@ -115,7 +116,7 @@ def _index(shards: Path) -> ShardIndex:
 
 
 def _decode(task: tuple[Path, int, float]) -> int:
-    """Number of frames decoded of a clip that begins at a share of its video."""
+    """Decode a clip that starts at a given fraction of its video, and return its frame count."""
     shards, i, begin = task
     index = _index(shards)
     with av.open(io.BytesIO(index.read(i % len(index)))) as container:
@@ -136,7 +137,7 @@ def _decode(task: tuple[Path, int, float]) -> int:
 
 
 def webdataset(shards: Path, clips: int, workers: int) -> LapTimes:
-    """webdataset's pipeline and torch's loader: the first frames of each file, whole files read."""
+    """Time webdataset with torch's loader, decoding whole files and keeping the first frames."""
     from torch.utils.data import DataLoader
     from webdataset import WebDataset
 
@@ -242,7 +243,7 @@ class _TimedReader:
 def _compared(
     old: Path, folders: Sequence[Path], *, side: int, blocks: int
 ) -> list[dict[str, Any]]:
-    """Today's reading of each of ``folders`` beside the release's of ``old``, clip by clip."""
+    """Time the current reader on each of ``folders`` against release 0.6.0's on ``old``."""
     before = {shards: _TimedReader(shards, side=side, planar=False) for shards in folders}
     now = {shards: _TimedReader(shards, side=side, planar=True) for shards in folders}
     readers, levels = [*before.values(), *now.values()], []
@@ -281,7 +282,7 @@ STEPS_PER_SAMPLE = 8
 
 
 def batch_costs() -> dict[str, float]:
-    """Milliseconds of this process for 4 clips of 17 x 256 x 256, which come as bytes."""
+    """The CPU milliseconds to turn 4 uint8 clips of 17 x 256 x 256 into floats on the device."""
     clips = np.random.default_rng(0).integers(0, 255, (4, 17, 256, 256, 3), np.uint8)
     torch.set_num_threads(1)
     device = distributed.device()
@@ -415,7 +416,7 @@ class _NamedError(Exception):
 
 
 class _Terminal(io.StringIO):
-    """Raises at the loader's line about a clip that does not come."""
+    """A replacement for stderr that raises when the loader reports a stalled clip."""
 
     def write(self, text: str) -> int:
         if text.startswith("waiting for data"):
@@ -463,7 +464,7 @@ def trouble_costs(folder: Path, *, workers: int, blocks: int) -> dict[str, Ratio
 
 
 def seconds_to_name_a_stall(folder: Path) -> float:
-    """From the first read of a file that never answers to the line that names the clip."""
+    """The seconds that the loader takes to report a clip whose file blocks forever."""
     shards = make_videos(folder, frames=34)
     index = ShardIndex.open(shards)
     for shard in index.shards:

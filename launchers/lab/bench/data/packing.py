@@ -26,9 +26,9 @@ packing 50,000 clips beside 5,000, a clip.
 BLOCKS = 4
 """Timed rounds of each way to pack. Ours: enough for quartiles, within minutes."""
 VIDEOS, FRAMES = 48, 100
-"""Ours: a second of work for two processes, and six clips a video."""
+"""The number and length of the videos. Ours: a second's work for two processes; six clips each."""
 SIZE = 8_000_000
-"""Bytes of a video that is copied. Ours: four seconds of a phone's."""
+"""The size in bytes of each copied video. Ours: four seconds of phone footage."""
 MANY, FEW = 50_000, 5_000
 """Numbers of clips whose peak memory is compared: a data set's size, and a test's."""
 LENGTH, SIDE = 500, 16
@@ -41,7 +41,7 @@ def declare(parser: argparse.ArgumentParser) -> None:
 
 
 def run(arguments: argparse.Namespace) -> dict[str, Any]:
-    """Measure.
+    """Measure the speed and memory of packing videos into shards.
 
     Returns:
         ``ratios`` above 1 where the first is faster, by the clock and by cores, ``details`` with
@@ -94,7 +94,7 @@ def run(arguments: argparse.Namespace) -> dict[str, Any]:
 
 
 def _enlarged(videos: Path, out: Path) -> Path:
-    """Copies of MP4 files, brought to ``SIZE`` bytes by a box that no reader looks at."""
+    """Copy MP4 files to ``out``, padded to ``SIZE`` bytes with a box that readers skip."""
     out.mkdir()
     for path in videos.iterdir():
         data = path.read_bytes()
@@ -105,7 +105,7 @@ def _enlarged(videos: Path, out: Path) -> Path:
 
 
 def _timed(out: Path, work: Callable[[], object], *, processes: int) -> tuple[float, float]:
-    """Seconds by the clock, and with a core for each process; ``out`` is removed after them."""
+    """Time ``work`` by the wall clock and as if each process had a core, then delete ``out``."""
 
     def used() -> tuple[float, float, float]:
         whose = (resource.RUSAGE_SELF, resource.RUSAGE_CHILDREN)

@@ -22,7 +22,7 @@ Scenes of all kinds in turn are drawn and rendered; then their flow, occlusion a
 the pixels. Seconds are of the processor, in this process, which computes in one thread.
 """
 WANTED = 200.0
-"""Frames a second. Ours: then 10,000 clips of 17 frames take less than a quarter of an hour."""
+"""The target frames per second. Ours: 10,000 clips of 17 frames then take under 15 minutes."""
 
 
 def declare(parser: argparse.ArgumentParser) -> None:
@@ -43,14 +43,14 @@ def declare(parser: argparse.ArgumentParser) -> None:
 
 
 def run(arguments: argparse.Namespace) -> dict[str, Any]:
-    """Measure.
+    """Time the rendering of synthetic scenes and the computation of their ground truth.
 
     Returns:
         ``frames_per_second`` of ``render`` and ``truth``, medians over scenes, with quartiles;
         ``ratios``: rendering to 200 frames a second.
 
     Raises:
-        ConfigError: for sizes that cannot be.
+        ConfigError: for invalid sizes.
     """
     from pvvae.run.progress import say
     from pvvae.workflows.lab.scenes import SceneSettings, draw_scene, packaged_pictures, truth_of

@@ -29,7 +29,7 @@ from pvvae.vae.trainer import VAETrainer
 
 
 class Bare(Protocol):
-    """Steps of the networks that a trainer trains, on the same clips with the same draws."""
+    """A minimal training step that uses the same networks, clips and noise as a trainer."""
 
     def step(self, step: int) -> Tensor:
         """Take a step, counted from 0, and return a scalar loss to compare with the trainer's."""
@@ -39,7 +39,7 @@ class BareVAE:
     """VAE, discriminator, LPIPS and adaptive weight as in ``VAETrainer``, on one micro-batch."""
 
     def __init__(self, trainer: VAETrainer) -> None:
-        """Networks of their own, equal to the trainer's before its first step."""
+        """Build separate networks with the same initial weights as the trainer's."""
         config = trainer.config
         assert config.discriminator is not None and len(trainer.micro_batches) == 1
         self._draw, self._weights = trainer.forward.draw, config.objective
@@ -79,7 +79,7 @@ class BareDenoiser:
     """The denoiser as in ``DenoiserTrainer``, on one micro-batch."""
 
     def __init__(self, trainer: DenoiserTrainer) -> None:
-        """A network of its own, equal to the trainer's before its first step."""
+        """Build a separate denoiser with the same initial weights as the trainer's."""
         config = trainer.config
         assert len(trainer.micro_batches) == 1
         self._noised, self._weights = trainer.noised, config.active_loss
@@ -100,7 +100,7 @@ class BareDenoiser:
 
 @dataclass(frozen=True)
 class Lap:
-    """A moment, or the time between two."""
+    """A timestamp or a duration, in both wall-clock and CPU time."""
 
     seconds: float
     """Wall-clock seconds."""
@@ -156,7 +156,7 @@ class Alternating:
         return self._trainer.norms(step)
 
     def evaluate(self, step: int) -> dict[str, float]:
-        """Nothing: an evaluation is no part of a step."""
+        """Skip evaluation, since it is not part of a step's time."""
         return {}
 
     def snapshot(self) -> checkpoints.Write:

@@ -20,7 +20,7 @@ from pvvae.workflows.plan.counting import cast_parameters
 from pvvae.workflows.plan.storages import LiveStorages
 
 GROUPS = 5
-"""Groups of a clip of 17 frames at t4."""
+"""The number of latent frames of a 17-frame clip at a temporal stride of 4."""
 CHANNELS = {16: 64, 8: 16}
 """Latent channels by spatial stride: PV-VAE's t4s16c64, and t4s8c16 of Table 1's peers."""
 RATE = 1e-4
@@ -48,7 +48,7 @@ def denoisings(
     device: torch.device,
     dtype: torch.dtype,
 ) -> dict[str, Denoising]:
-    """Ours on two latents, ours as literally published, and diffusers', on a clip of ``size``.
+    """Build the Lattes to time: ours on two latent sizes, the published form, and diffusers'.
 
     Raises:
         ConfigError: for sizes that do not fit together.
@@ -105,7 +105,7 @@ def denoisings(
 
 
 def step_seconds(subject: Denoising) -> float:
-    """One step: forward, backward, AdamW."""
+    """The seconds of one training step: forward pass, backward pass and AdamW update."""
     began = now()
     _step(subject)
     return now() - began
@@ -152,7 +152,7 @@ def sampling_seconds(subject: Denoising, *, steps: int) -> tuple[float, float]:
 
 
 def as_published(network: Denoiser) -> Denoiser:
-    """``network``, its blocks computed as in the published code; same numbers."""
+    """Patch ``network`` to compute its blocks as Latte's published code does; outputs match."""
     for index, block in enumerate(network.segments):
         assert isinstance(block, Block)
         rows = "(b n) t d" if index % 2 else "(b t) n d"

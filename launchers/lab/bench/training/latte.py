@@ -31,7 +31,7 @@ frozen encoder that makes the latents in it, ours and HunyuanVideo's.
 """
 GIB = 2**30
 FRAMES = 17
-"""Section 4.1."""
+"""The paper's clip length (section 4.1)."""
 LATENTS = {"t4s16": (4, 16), "t4s8": (4, 8)}
 """Strides in time and space of the VAEs whose latents are learned."""
 
@@ -108,7 +108,7 @@ def declare(parser: argparse.ArgumentParser) -> None:
 
 
 def run(arguments: argparse.Namespace) -> dict[str, Any]:
-    """Measure, with fresh weights: speed does not depend on them.
+    """Time Latte's training and sampling, with random weights, which do not affect speed.
 
     Returns:
         ``ratios``: of the step, ``t4s16/t4s8``, ``ours/diffusers`` and ``ours/literal``, and of
@@ -215,7 +215,7 @@ def _facts(subject: "Denoising", seconds: list[float]) -> dict[str, Any]:
 
 
 def _sampling(laps: list[tuple[float, float]]) -> dict[str, float]:
-    """How much of sampling is the network's, if it was measured."""
+    """The fraction of sampling time spent in forward passes; empty if it was not measured."""
     if not laps:
         return {}
     sampling, bare = (statistics.median(column) for column in zip(*laps, strict=True))

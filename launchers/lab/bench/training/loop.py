@@ -19,13 +19,13 @@ Forward, backward and step of the tiny configs at 64x64 in DeepSpeed, by the loo
 step by step in turn, in two processes that it starts itself: some minutes on two cores.
 """
 BLOCKS = 10
-"""Ours: enough for quartiles, in some minutes."""
+"""The default number of timed blocks. Ours: enough for quartiles, within minutes."""
 NETWORKS = ("cnn", "vit", "latte")
 """Tiny configs that are measured: both backbones with discriminator and LPIPS, and the denoiser."""
 PROCESSES = 2
 
 LoopTimes = Mapping[str, Mapping[str, Any]]
-"""By network, what ``loop_steps`` has written."""
+"""The timings that ``loop_steps`` wrote, by network name."""
 
 
 def declare(parser: argparse.ArgumentParser) -> None:
@@ -63,7 +63,7 @@ def run(arguments: argparse.Namespace) -> dict[str, Any]:
 
 
 def ratios(found: LoopTimes) -> dict[str, float]:
-    """Above 1 the loop is faster."""
+    """The loop's speed relative to bare steps, by network; above 1, the loop is faster."""
     clock = {f"loop/bare {name}": float(of["seconds"]["value"]) for name, of in found.items()}
     cores = {f"loop/bare {name} cpu": float(of["cpu"]["value"]) for name, of in found.items()}
     return {"loop/bare": min(clock.values())} | clock | cores

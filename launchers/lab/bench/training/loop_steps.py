@@ -18,7 +18,7 @@ if TYPE_CHECKING:
     from pvvae.run.run import Run
 
 LOG_EVERY = 10
-"""Steps of a block, each with one line of the log: the tiny configs' own."""
+"""The steps per timed block, equal to the logging interval of the tiny configs."""
 CONFIGS = SHIPPED_CONFIGS / "tiny"
 CLIPS = "data.buckets=[{frames: 17, height: 64, width: 64, batch: 2}]"
 
@@ -47,7 +47,7 @@ def main() -> None:
 
 
 def measure(name: str, folder: Path, *, blocks: int) -> dict[str, Any]:
-    """Steps of the tiny config of one backbone, or of Latte, by the loop and bare, in turn.
+    """Time a tiny network's steps, alternately with and without the training loop.
 
     One block more is taken and left out: it warms up.
 

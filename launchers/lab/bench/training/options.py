@@ -54,7 +54,7 @@ def declare(parser: argparse.ArgumentParser) -> None:
 
 
 def run(arguments: argparse.Namespace) -> dict[str, Any]:
-    """Measure, then time all combinations.
+    """Run the search of ``plan --measure``, then time every combination of its options.
 
     Returns:
         ``ratios``: the speed of the choice over that of the ``best`` and the ``configured``

@@ -26,7 +26,7 @@ small clip. On a CPU these have float32, and all times are those of the process'
 """
 CLIP = {"frames": 17, "height": 64, "width": 64, "batch": 1}
 NARROW = 24
-"""Channels of the convolution that shows what narrow ones lose."""
+"""The channels of the convolution that measures how much less efficient narrow ones are."""
 GRID = (5, 8, 8)
 """The shape (t, h, w) of Latte's latents."""
 ELEMENTS = {"cpu": 2**22, "cuda": 2**27}

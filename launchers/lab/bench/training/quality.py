@@ -25,7 +25,7 @@ a needs at least the motion explained of b, and at most its FVD.
 """
 COST = "cpu_time.json"
 SCORES = {"psnr": 1, "motion_explained": 1, "fvd": -1}
-"""What runs are compared by: 1 where higher is better."""
+"""The scores that runs are compared by, with 1 if higher is better and -1 if lower is."""
 
 
 def declare(parser: argparse.ArgumentParser) -> None:
@@ -39,7 +39,7 @@ def declare(parser: argparse.ArgumentParser) -> None:
 
 
 def run(arguments: argparse.Namespace) -> dict[str, Any]:
-    """Train what is not finished, and compare."""
+    """Train any unfinished runs, and compare their CPU times and scores."""
     evaluation: Path | None = vars(arguments).get("evaluate")
     runs = {}
     for path, folder in _folders(arguments.configs, denoisers=evaluation is not None):
@@ -50,7 +50,7 @@ def run(arguments: argparse.Namespace) -> dict[str, Any]:
 
 
 def speedups(runs: Mapping[str, Mapping[str, float]]) -> dict[str, float]:
-    """How many times sooner each run had the scores with which a longer one ended."""
+    """The CPU-time speed-up of each run over each slower run whose scores it matches or beats."""
     return {
         f"{a} / {b}": slow["cpu_seconds"] / fast["cpu_seconds"]
         for a, fast in runs.items()
@@ -112,7 +112,7 @@ def _folders(paths: list[Path], *, denoisers: bool) -> list[tuple[Path, Path]]:
 
 
 def _trained(path: Path, folder: Path) -> float:
-    """Train to the end; the CPU seconds of all starts."""
+    """Train a run to its end, and return its CPU seconds, summed over all restarts."""
     from pvvae.config.reading import read_object
     from pvvae.files import write_json
     from pvvae.run.folder import NewestMetrics

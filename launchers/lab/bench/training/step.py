@@ -41,7 +41,7 @@ Report = dict[str, Any]
 
 @dataclass(frozen=True, kw_only=True)
 class Candidate:
-    """One way to take the step."""
+    """One side of the comparison: a checkout, an optional peer, overrides and an environment."""
 
     checkout: Path = HOME
     peer: str = ""
@@ -87,7 +87,7 @@ def declare(parser: argparse.ArgumentParser) -> None:
 
 
 def run(arguments: argparse.Namespace) -> dict[str, Any]:
-    """Measure, on random clips and from fresh weights.
+    """Time both candidates' training steps, on random clips and from random weights.
 
     Returns:
         ``ratios``: by the clock as ``a/b``, and by CPU time as ``a/b cpu``; ``clocks``: their

@@ -11,12 +11,12 @@ from pvvae.data.video.video import write_video
 from pvvae.workflows.prepare.pack import pack
 
 SIZE = 64
-"""Pixels a side of every clip."""
+"""The default height and width of the clips, in pixels."""
 FRAMES = 17
 """The paper's clip (section 4.1)."""
 VIDEOS = 8
 LATENTS = 256
-"""Both ours: more than a batch, made in a second."""
+"""The number of latents. Ours, like ``VIDEOS``: more than a batch, and made in a second."""
 
 
 def make_shards(folder: Path, *, size: int = SIZE, frames: int = FRAMES) -> Path:

@@ -13,7 +13,7 @@ from pvvae.workflows.lab.scenes.held_out import Clip, scene_clip
 from pvvae.workflows.prepare.sample_videos import BIKES, BUNNY, CITY
 
 FRAMES, SIDE, OBSERVED = 17, 64, 9
-"""The box's clips have five groups, of which a prediction sees three (Figure 6: about half)."""
+"""The demo clips' length, size and observed frames: three of five groups (Figure 6: about half)."""
 LARGE = 128
 """The side, in pixels, of the real clips at the top of the page."""
 SCENES = SceneSettings(height=SIDE, width=SIDE, frames=FRAMES, texel=4.0, speed=1.2)
@@ -72,7 +72,7 @@ def leading_clips() -> list[Clip]:
 
 
 def continued_clips() -> list[Clip]:
-    """Beginnings for a generator: two packaged videos with a pan, and two of the leading clips.
+    """The clips for a generator to continue: two videos with an added pan, and two held out.
 
     Raises:
         ConfigError: if a package is missing.

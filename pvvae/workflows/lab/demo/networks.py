@@ -66,7 +66,7 @@ class Cast:
     """Counterparts trained without prediction, shown only in the latents and the errors."""
     samplers: Sequence[Sampler]
     references: Mapping[str, PredictiveVAE] = field(default_factory=dict)
-    """What the first actor is compared with on real video, by label: a PCA, and its own start."""
+    """The baseline VAEs for real video, by label: a PCA, and the first VAE before training."""
 
     @property
     def first(self) -> tuple[str, Actor]:
@@ -75,7 +75,7 @@ class Cast:
 
     @property
     def everyone(self) -> dict[str, Actor]:
-        """All actors by label, each beside its twin."""
+        """All VAEs by label, each followed by its counterpart trained without prediction."""
         found: dict[str, Actor] = {}
         for group in self.groups.values():
             for label, actor in group.items():
@@ -152,7 +152,7 @@ def cast_after(box: Box, runs: Path, *, folders: Mapping[Output, str]) -> Cast:
 
 
 def _in_order(box: Box) -> list[str]:
-    """Names of VAEs: first what has a twin to be compared with, since the page is about that."""
+    """The trained VAEs' names. Those with a non-predictive twin, the page's topic, come first."""
     compared = {about.twin_of for about in box.vaes.values()}
     trained = [name for name, about in box.vaes.items() if about.role is None]
     return sorted(trained, key=lambda name: (name not in compared, name))
@@ -182,7 +182,7 @@ def _trained(folder: Path, folders: Mapping[Output, str]) -> Actor:
 
 
 SAMPLES, STEPS = 10, 20
-"""Ours: two of each class, and Euler steps for a denoiser that recommends no number."""
+"""The number of samples (two per class), and of Euler steps if a denoiser recommends none. Ours."""
 GUIDANCE = 2.0
 """Classifier-free guidance (Ho and Salimans 2022). Ours: without it, a fifth of the CNN's samples
 are empty."""
@@ -191,7 +191,7 @@ KNOWN = 2
 
 
 def generated(sampler: Sampler, *, samples: int = SAMPLES) -> list[tuple[str, Frames]]:
-    """(class, frames (T, H, W, 3)) of each sample, all classes in turn."""
+    """Generate samples of every class, as pairs of class name and frames (T, H, W, 3)."""
     denoiser, scale = sampler.denoiser, sampler.scale
     made = []
     kinds = scale.learned if denoiser.num_classes else (0,)

@@ -94,13 +94,13 @@ def latents(
     means: Mapping[str, Sequence[np.ndarray]],
     stride: Mapping[str, tuple[int, int]],
 ) -> str:
-    """Clips beside their latents in colours."""
+    """HTML that shows each clip beside its latents' principal components as colours."""
     made = {label: painted(each, stride=stride[label]) for label, each in means.items()}
     return side_by_side(clips, made, dB=False, observed=None)
 
 
 def painted(means: Sequence[np.ndarray], *, stride: tuple[int, int]) -> list[Frames]:
-    """Latents (c, t, h, w) of clips as frames: what is alike has one colour in all of them."""
+    """Draw clips' latents (c, t, h, w) as RGB frames, with one PCA basis for all clips."""
     basis = colour_basis(means)
     return [basis.paint(mean, stride=stride) for mean in means]
 
@@ -152,7 +152,7 @@ def demonstrate(
 
 @dataclass
 class _Page:
-    """The page as it stands."""
+    """The demo page, with the sections computed so far."""
 
     cast: Cast
     more: str | None
@@ -283,7 +283,7 @@ def _latents(clips: Sequence[Clip], actors: Mapping[str, Actor]) -> Section:
 
 
 def stride_of(vae: PredictiveVAE) -> tuple[int, int]:
-    """Frames of a group, and pixels of a cell."""
+    """The VAE's temporal and spatial strides."""
     return vae.backbone.stride.time, vae.backbone.stride.space
 
 

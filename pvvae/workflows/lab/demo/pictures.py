@@ -32,11 +32,11 @@ SIZES = ((2, 90), (2, 75), (2, 60), (2, 45), (1, 75), (1, 50), (1, 25))
 HEAD, EDGE = 22, 8
 """The height of a caption and the width of the margin, in pixels. Ours."""
 COLUMNS = 5
-"""Ours: samples of a row."""
+"""The most samples in one row of a picture. Ours."""
 PREDICTED = "future predicted where the bar is amber"
 CONTINUED = "generated where the bar is amber"
 GIVEN = {PREDICTED: OBSERVED, CONTINUED: 1 + 4 * (KNOWN - 1)}
-"""Frames before the amber bar, by row."""
+"""The number of observed frames, by row caption; an amber bar marks the later ones."""
 PAUSE = 4
 """Frames that the last one is held for before the picture begins again."""
 
@@ -73,7 +73,7 @@ def write_pictures(cast: Cast, folder: Path) -> Iterator[Path]:
 
 
 def _samples(samplers: Sequence[Sampler]) -> dict[str, list[Frames]]:
-    """A row a sampler: a sample of each class, or several where there are none, five at most."""
+    """A row of up to five samples per sampler: one per class, or several if it has no classes."""
     rows: dict[str, list[Frames]] = {}
     for sampler in samplers:
         if sampler.continues:
@@ -93,7 +93,7 @@ def _samples(samplers: Sequence[Sampler]) -> dict[str, list[Frames]]:
 def _sheet(
     rows: Mapping[str, Sequence[Frames]], given: Mapping[str, int], *, scale: int
 ) -> list[Image.Image]:
-    """Rows of clips, each below its word; where frames are predicted a bar above them is amber."""
+    """Draw captioned rows of clips as an animation; an amber bar marks predicted frames."""
     bodies = [
         film.beside([_with_bar(clip, given.get(name, len(clip)), scale) for clip in clips])
         for name, clips in rows.items()

@@ -90,7 +90,7 @@ def _psnr(actor: Actor, clips: Sequence[Clip]) -> float:
 
 
 def tiles(found: Verdicts, groups: Mapping[str, Group]) -> str:
-    """A box of large figures for each VAE that is shown."""
+    """HTML cards with each shown VAE's headline scores: PSNR and prediction error."""
     boxes = []
     shown = {label for group in groups.values() for label in group}
     for colour, label in enumerate(found.psnr):
@@ -183,7 +183,7 @@ def plots(found: Verdicts) -> str:
 
 
 def horizon_plot(curves: Mapping[str, Sequence[float]], *, name: str, first: int) -> str:
-    """Curves of one error a frame from frame ``first`` (of 1, 2, …) on, in the page's colours."""
+    """An SVG plot of per-frame errors that starts at frame ``first``, counted from 1."""
     with rc_context(STYLE | {"svg.hashsalt": name}):
         figure = Figure(figsize=(3.6, 2.2), layout="constrained")
         axes = figure.add_subplot()

@@ -184,7 +184,7 @@ FEW_CELLS = "too few cells for such pairs"
 
 @dataclass(frozen=True)
 class LatentNumbers:
-    """Metrics with intervals over clips, and what pictures and plots need."""
+    """A VAE's latent statistics, with intervals over clips, and the data for their plots."""
 
     metrics: dict[str, Value]
     facts: dict[str, Any]
@@ -204,7 +204,7 @@ def latent_numbers(
     Args:
         kept: the results of the first pass.
         labels: class of each clip.
-        stride: pixels of a cell.
+        stride: the VAE's spatial stride.
         short_side: pixels of a frame's shorter side.
         seed: the seed of the confidence intervals.
         on_clip: called after each clip.
@@ -237,7 +237,7 @@ def latent_numbers(
 
 
 def _mean(values: Tensor, seed: int, note: str | None = None) -> Value:
-    """Mean over the clips that have the value; ``note`` stands where some have not."""
+    """The mean and interval over clips, ignoring NaN; ``note`` is attached if any is NaN."""
     known = values[~values.isnan()]
     missing = len(values) - len(known)
     told = f"{note} ({missing} of {len(values)} clips)" if missing and note else None
@@ -384,7 +384,7 @@ Sources = Mapping[str, str | PeerConfig]
 
 @dataclass(frozen=True)
 class AnalysedVAE:
-    """One VAE, and where its latents are while pictures are made."""
+    """One VAE's analysis results, with the cached latents from which pictures are drawn."""
 
     label: str
     results: Results

@@ -60,9 +60,9 @@ DIRECTIONS: Mapping[str, ExplainedScore] = {
     "variance_within_classes": _one("Variance within classes", "its share of the whole"),
 }
 OF_ONE_SIZE = ("viv", "viv_by_size", "viv_within_classes", "rank_space", "rank_time")
-"""Numbers that compare latents of one size only."""
+"""Statistics that are comparable only between latents of the same shape."""
 OF_AS_MANY_CHANNELS = ("ltd", "rank_channels")
-"""Numbers that compare latents of as many channels only: a distance over c channels grows with the
+"""Statistics comparable only at equal channel counts: a distance over c channels grows with the
 root of c, and a rank is c at most."""
 PLACES: Mapping[str, ExplainedScore] = {
     "sec_25": _one("SEC, ρ = 0.25", "energy above a quarter of the frequencies", better="lower"),
@@ -92,4 +92,4 @@ GROUPS: Mapping[str, Mapping[str, ExplainedScore]] = {
     "Directions": DIRECTIONS,
     "Space": PLACES,
 }
-"""Heads of a table, with the scores below each."""
+"""The table's section headings, each with its statistics."""

@@ -60,13 +60,13 @@ def _on_sizes(found: Sequence[AnalysedVAE]) -> list[str]:
 # --- Plots: Figures 5c and 5d, and spectra
 
 Facts = Mapping[str, Mapping[str, Any]]
-"""Facts of each VAE, by label."""
+"""The data for each VAE's plots (``Results.facts``), by label."""
 BINS = 24
 """Bins of the histogram. Ours: a thousand clips leave some forty in a bin."""
 
 
 def plots(facts: Facts) -> list[tuple[str, str]]:
-    """Titles and SVGs."""
+    """All plots of the latent statistics, as pairs of title and SVG."""
     return [
         ("Distance between adjacent groups (Figure 5c)", _plot("ltd-histogram", _histogram, facts)),
         ("… by groups apart, adjacent = 1 (Figure 5d)", _plot("ltd-growth", _growth, facts)),
@@ -143,7 +143,7 @@ def _channel_kl(axes: Any, facts: Facts) -> None:
 
 
 def _curves(axes: Any, curves: Sequence[Sequence[float]], *, first: int = 1) -> None:
-    """Each over 1, 2, …; logarithmic where all are above zero and far apart."""
+    """Plot curves against their index, on a log scale if values are positive and far apart."""
     for colour, values in enumerate(curves):
         places = range(first, first + len(values))
         axes.plot(places, values, color=stand_in(colour), linewidth=1.4, marker="o", markersize=2)

@@ -45,7 +45,7 @@ class ColourBasis:
     """
 
     centre: NDArray[np.float64]
-    """(c,) what all components are measured from."""
+    """The mean latent (c,), which is subtracted before projection."""
     axes: NDArray[np.float64]
     """(c, 3) directions of the largest variance, at right angles; zeros beyond c."""
     low: NDArray[np.float64]
@@ -60,7 +60,7 @@ class ColourBasis:
 
         Args:
             latents: one clip's latents, of any length and size.
-            stride: frames of a group, but for the first, and pixels of a cell.
+            stride: the temporal and spatial strides; the first latent frame stays one frame.
         """
         time, space = stride
         parts = self.axes.T @ (_cells(latents) - self.centre[:, None])  # (3, t h w)
@@ -73,7 +73,7 @@ class ColourBasis:
 
 
 def colour_basis(clips: Sequence[NDArray[np.float32]]) -> ColourBasis:
-    """The basis of all cells of some clips' latents (c, t, h, w), of any lengths and sizes.
+    """Fit a PCA colour basis to clips' latents (c, t, h, w), of any lengths and sizes.
 
     Clips of several runs share one basis where the runs have as many channels; where they do not,
     give each run its own. The sign of a component is that of its largest coefficient.
@@ -114,7 +114,7 @@ class Response:
 
 @torch.inference_mode()
 def responses(decode: DecodeLatents, z: Tensor, axes: Tensor) -> tuple[Tensor, list[Response]]:
-    """The decoded clip, and what it loses without each part of each component.
+    """Decode a clip, and measure the effect of each component's static and varying parts.
 
     Args:
         decode: takes one clip at a time, so that memory does not grow with the components.
@@ -128,7 +128,7 @@ def responses(decode: DecodeLatents, z: Tensor, axes: Tensor) -> tuple[Tensor, l
     whole = decode(z[None])[0]
 
     def lost(axis: Tensor, part: Tensor) -> Tensor:
-        """What is missing without ``part`` (t, h, w) of the component along ``axis`` (c,)."""
+        """The pixel change due to ``part`` (t, h, w) of the component along ``axis`` (c,)."""
         return whole - decode((z - axis[:, None, None, None] * part)[None])[0]
 
     found = []
@@ -150,7 +150,7 @@ FAST = 99.0
 
 @dataclass(frozen=True)
 class Picture:
-    """One clip and what is shown beside it, all (T, H, W, 3)."""
+    """A clip and its visualisations, shown side by side, all (T, H, W, 3)."""
 
     title: str
     columns: Mapping[str, Frames]
@@ -171,7 +171,7 @@ class Picture:
 def pictures(
     found: Sequence[AnalysedVAE], clips: AnalysedClips, *, shown: int, basis: Basis
 ) -> list[Picture]:
-    """Pictures of the first clips.
+    """Draw each of the first ``shown`` clips beside its flow and every VAE's latents.
 
     Raises:
         ConfigError: if a shared basis is asked for latents of different channels.
@@ -250,7 +250,7 @@ def normalised(one: AnalysedVAE, chosen: Sequence[int]) -> list[np.ndarray]:
 COMPONENT_CLIPS = 2
 """Clips shown of each VAE. Ours: every one is decoded seven times."""
 GAIN = 2.0
-"""How much stronger a difference is shown: the strongest are about half of the range. Ours."""
+"""The factor that amplifies differences for display. Ours: the largest span half of the range."""
 
 
 def component_pictures(
@@ -261,7 +261,7 @@ def component_pictures(
     shown: int,
     basis: Basis,
 ) -> list[Picture]:
-    """The first clips, rebuilt by each VAE, beside the responses to the page's three colours.
+    """Draw each VAE's reconstructions beside its top three principal components, decoded.
 
     Raises:
         ConfigError: if a VAE can no longer be loaded.
@@ -293,7 +293,7 @@ def _strength(change: Tensor) -> float:
 
 
 def _on_grey(change: Tensor) -> Frames:
-    """(C, T, H, W) -> (T, H, W, 3)."""
+    """Draw a pixel difference (C, T, H, W), amplified, as frames (T, H, W, 3); zero is grey."""
     shown: Frames = to_uint8((GAIN * change)[None])[0]
     return np.ascontiguousarray(shown)
 
@@ -320,7 +320,7 @@ def trajectory_plot(found: Sequence[AnalysedVAE]) -> str:
 
 
 def trajectory(latents: NDArray[np.float32]) -> NDArray[np.float64]:
-    """Places (t, 2) of a clip's groups (c, t, h, w) in the plane of their largest variance.
+    """Project a clip's latent frames (c, t, h, w) onto their top two principal axes, as (t, 2).
 
     Distances are root mean squares over a group's elements, so that latents of any size compare;
     the signs are chosen so that it begins where neither is negative.

@@ -140,7 +140,7 @@ def _unit_trace(total: Tensor) -> Tensor:
 def _block_rows(
     centred: Callable[[], Iterable[Tensor]], factors: list[Tensor], *, count: int, sides: torch.Size
 ) -> Tensor:
-    """(blocks, t t + s s + c c + 2) sums over consecutive clips: scatters, squares, clips.
+    """Sums (blocks, t t + s s + c c + 2) per jackknife block: scatters, squares and clip count.
 
     They add up over blocks, so that what is left without a block follows from the others.
     """
@@ -184,7 +184,7 @@ def motion_of_cells(speed: NDArray[np.float32], *, time: int, space: int) -> NDA
     Args:
         speed: (T - 1, H, W) pixels that each pixel of frame k moves until frame k + 1.
         time: frames of a group; group g covers the moves into its frames.
-        space: pixels of a cell.
+        space: the VAE's spatial stride.
     """
     moves, height, width = speed.shape
     cells = speed.reshape(moves // time, time, height // space, space, width // space, space)
@@ -193,7 +193,7 @@ def motion_of_cells(speed: NDArray[np.float32], *, time: int, space: int) -> NDA
 
 
 def motion_matches(z: Tensor, motion: Tensor) -> Mapping[str, float]:
-    """Correlations over the cells of one clip's later groups with their motion.
+    """Correlate one clip's latents with its motion, over all latent frames but the first.
 
     ``activation``: of the length of the normalised latent; ``change``: of the length of its change
     since the group before; each Pearson's and Spearman's. NaN where one of the two is constant.
@@ -230,7 +230,7 @@ def _correlation(a: NDArray[np.float64], b: NDArray[np.float64]) -> float:
 NEAR, FAR = 24.0, 96.0
 """Distances up to which cells are near and from which on they are far."""
 RING = 16.0
-"""Width of the rings between them."""
+"""The width in pixels of the distance bins between ``NEAR`` and ``FAR``."""
 SHORT_SIDE = 256
 
 
@@ -254,7 +254,7 @@ def neighbour_cosines(z: Tensor, *, stride: int, short_side: int) -> NeighbourCo
 
     Args:
         z: normalised latents.
-        stride: pixels of a cell.
+        stride: the VAE's spatial stride.
         short_side: pixels of a frame's shorter side.
     """
     tokens = z.double().flatten(3).permute(0, 2, 3, 1)  # (N, t, h w, c)
@@ -281,14 +281,14 @@ def neighbour_cosines(z: Tensor, *, stride: int, short_side: int) -> NeighbourCo
 
 
 def _distances(rows: int, columns: int) -> Tensor:
-    """(h w, h w) between middles, in cells."""
+    """The distances (h w, h w) between all pairs of latent cells, in cells."""
     y, x = torch.meshgrid(torch.arange(rows), torch.arange(columns), indexing="ij")
     places = torch.stack([y.flatten(), x.flatten()], dim=1).double()
     return torch.cdist(places, places)
 
 
 def _mean_over_pairs(cosines: Tensor, chosen: Tensor) -> Tensor:
-    """(N,) over the chosen pairs; NaN without any."""
+    """Each clip's mean cosine (N,) over the chosen pairs of cells; NaN if there are none."""
     return (cosines * chosen).sum(dim=(1, 2)) / chosen.sum()
 
 

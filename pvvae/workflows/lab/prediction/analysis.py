@@ -40,14 +40,14 @@ from pvvae.workflows.lab.scenes.ground_truth import MOVES, extrapolated, moved_o
 
 @dataclass(frozen=True)
 class Future:
-    """A clip and what is known of its motion."""
+    """A clip with its mask of moving pixels and its constant-velocity extrapolation."""
 
     frames: Frames
     """(T, H, W, 3)."""
     moving: NDArray[np.bool_]
-    """(T, H, W) what moved half a pixel or more since the frame before; nothing of the first."""
+    """The mask (T, H, W) of pixels that moved half a pixel or more; all False in frame 0."""
     extrapolated: Frames
-    """(T, H, W, 3): after the observed frames, the last of them moved on at its own velocity."""
+    """The observed frames, continued at constant velocity from the last one, as (T, H, W, 3)."""
 
     def repeated(self, observed: int) -> Frames:
         """The clip with its last observed frame in place of those after it."""
@@ -95,7 +95,7 @@ PROTOCOL = {
 
 @dataclass(frozen=True)
 class AnalysedPrediction:
-    """One VAE that saw ``observed`` frames."""
+    """One VAE's prediction results for a given number of observed frames."""
 
     label: str
     observed: int
@@ -205,7 +205,7 @@ def weights_digest(vae: PredictiveVAE) -> str:
 
 
 def errors_of(made: Mapping[str, Frames], future: Future, *, observed: int) -> ItemRow:
-    """Mean squared errors (2, T) of every maker, the rivals too, and the pixels' ``share`` (2, T).
+    """The MSE (2, T) of the prediction and each baseline, and the pixels' ``share`` (2, T).
 
     Rows are those of ``PIXELS``; 0 where a frame has none of them.
     """
@@ -223,7 +223,7 @@ def errors_of(made: Mapping[str, Frames], future: Future, *, observed: int) -> I
 
 
 def _sums(rows: Sequence[ItemRow], maker: str, pixels: int, observed: int) -> Tensor:
-    """(N, 2) error summed over withheld frames, and how many pixels of a frame these were."""
+    """Each clip's weighted error and pixel share (N, 2), summed over the withheld frames."""
     share = torch.stack([row["share"][pixels, observed:] for row in rows])
     errors = torch.stack([row[maker][pixels, observed:] for row in rows])
     return torch.stack([(errors * share).sum(dim=1), share.sum(dim=1)], dim=1)

@@ -73,7 +73,7 @@ def horizon_plot(facts: Mapping[str, Mapping[str, Any]], pixels: str, *, name: s
 
 
 def _draw(axes: Any, curve: ErrorCurve, first: int, **look: Any) -> list[float]:
-    """A curve from frame ``first`` (of 1, 2, …) on, and the values that it has."""
+    """Plot a curve from frame ``first`` (counted from 1), and return the plotted values."""
     known = [(first + k, value) for k, value in enumerate(curve) if value is not None]
     axes.plot([at for at, _ in known], [value for _, value in known], linewidth=1.5, **look)
     return [value for _, value in known]
@@ -84,7 +84,7 @@ def _draw(axes: Any, curve: ErrorCurve, first: int, **look: Any) -> list[float]:
 
 @dataclass(frozen=True)
 class Column:
-    """Two clips (T, H, W, 3), one above the other, each with its words."""
+    """Two captioned clips (T, H, W, 3), shown one above the other."""
 
     upper: tuple[str, Frames]
     lower: tuple[str, Frames]
@@ -92,7 +92,7 @@ class Column:
 
 @dataclass(frozen=True)
 class Film:
-    """One clip as a page shows it."""
+    """A captioned video that compares one clip's predictions with the truth and the baselines."""
 
     title: str
     captions: Sequence[Sequence[str]]
@@ -103,9 +103,9 @@ class Film:
 def films(
     sources: Sources, clips: AnalysedClips, found: Sequence[AnalysedPrediction], *, shown: int
 ) -> dict[int, list[Film]]:
-    """By observed frames, a film of each clip shown.
+    """A comparison video for each shown clip, by the number of observed frames.
 
-    Its columns are the truth, the two rivals that need no VAE, and each VAE's prediction above its
+    Its columns are the truth, two baselines that need no VAE, and each VAE's prediction above its
     own reconstruction; bars turn amber where the encoder saw nothing.
     """
     made: dict[int, list[Film]] = {}

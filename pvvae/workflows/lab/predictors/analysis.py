@@ -37,7 +37,7 @@ from pvvae.workflows.study.statistics.effects import Floats
 
 @dataclass(frozen=True, kw_only=True)
 class RatedRun:
-    """A finished run: what is known of its VAE, and how good its samples are."""
+    """A finished run of a study, with its VAE's statistics and its samples' FVD."""
 
     study: str
     arm: str
@@ -63,16 +63,16 @@ class Predictor:
     pooled_spearman: Estimate
     """Correlation of ranks over all runs."""
     pairs: Estimate
-    """Share of pairs in a block of which the number tells the better one, its direction being
+    """Share of pairs in a block that the statistic ranks correctly, its direction being
     that of the other studies; 0.5 is guessing."""
     explained: Estimate
-    """1 less the squared error within blocks over the variance there, predicted by the line of the
-    other studies; at 0 nothing is predicted, below it the number misleads."""
+    """The R² within blocks (1 minus squared error over variance), using the line fitted to the
+    other studies; at 0 nothing is predicted, below it the statistic misleads."""
 
 
 @dataclass(frozen=True)
 class _Block:
-    """Runs of one study and seed: the number (n,) and log FVD (n,)."""
+    """Runs of one study and seed: the statistic (n,) and log FVD (n,)."""
 
     study: str
     seed: int
@@ -81,7 +81,7 @@ class _Block:
 
 
 def predictor(runs: Sequence[RatedRun], name: str, *, seed: int = 0) -> Predictor | None:
-    """How well the number ``name`` predicts quality.
+    """Measure how well the statistic ``name`` predicts the FVD of samples.
 
     Args:
         runs: the rated runs; those without the number, or whose FVD is not above zero, do not
@@ -136,7 +136,7 @@ def _differences(blocks: Sequence[_Block]) -> list[XY]:
 def _share(
     parts: Sequence[tuple[float, float]], counts: Floats, *, most: float = np.inf
 ) -> Estimate:
-    """First over second sum of the parts, which lies between 0 and ``most``."""
+    """Estimate summed numerators over summed denominators; the interval stays in [0, ``most``]."""
     first, second = (counts @ np.array(parts, dtype=np.float64)).T
     with np.errstate(invalid="ignore", divide="ignore"):
         values = first / second
@@ -156,7 +156,7 @@ def _less(share: Estimate) -> Estimate:
 
 
 def _slopes_of_others(blocks: Sequence[_Block]) -> dict[str, float]:
-    """For each study the slope of log FVD over the number, of all other studies; or none."""
+    """For each study, the slope of log FVD on the statistic, fitted on the others if possible."""
     slopes = {}
     for study in {block.study for block in blocks}:
         others = _differences([block for block in blocks if block.study != study])
@@ -202,17 +202,17 @@ class AnalysedRun:
     numbers: Mapping[str, float]
     protocol: Mapping[str, Any]
     shape: tuple[int, ...]
-    """(c, t, h, w); empty where it is not told."""
+    """The latent shape (c, t, h, w); empty if the analysis does not record it."""
 
     def is_of(self, run: str) -> bool:
-        """Whether the shorter of both paths is the end of the other."""
+        """Whether this analysis is of ``run``, that is, one path is a suffix of the other."""
         one, other = PurePath(self.source).parts, PurePath(run).parts
         length = min(len(one), len(other))
         return length > 0 and one[-length:] == other[-length:]
 
 
 def read_analyses(files: Sequence[Path]) -> list[AnalysedRun]:
-    """All runs of all files.
+    """Read the analysed runs from the result files of ``pvvae analyze latents`` or ``paths``.
 
     Raises:
         ConfigError: if a file is of no such analysis.
@@ -353,7 +353,7 @@ QUALITY = "gfvd"
 NOT_OF_THE_VAE = ("gfvd", QUALITY + UNTRAINED, "kvd", "is", "ispeed", "tspeed", "repeated")
 """Measures that are not candidate predictors: those of samples, of speed, or of the clips."""
 RATIO = "predicted_to_repeated"
-"""Error of withheld frames over that of the last frame seen, repeated: below 1 a VAE predicts."""
+"""The key of the prediction's error over that of repeating the last frame; below 1 is good."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -367,7 +367,7 @@ class Gathered:
 
 
 def gather(studies: Sequence[Path], analyses: Sequence[Path] = ()) -> Gathered:
-    """Read outcomes; no run is opened.
+    """Collect the studies' finished runs and their statistics, without opening any run folder.
 
     Args:
         studies: YAML files of studies, or folders with ``outcomes/``.
@@ -414,7 +414,7 @@ def gather(studies: Sequence[Path], analyses: Sequence[Path] = ()) -> Gathered:
 def _joined(
     outcomes: Sequence[Outcome], analysed: Sequence[AnalysedRun], owned: Mapping[int, str]
 ) -> tuple[list[dict[str, float]], list[str]]:
-    """What was analysed of each outcome of a study, and how many lack it."""
+    """Each outcome's statistics from the analyses, and notes on how many outcomes lack them."""
     more: list[dict[str, float]] = [{} for _ in outcomes]
     missing = []
     for kind in dict.fromkeys(one.kind for one in analysed):

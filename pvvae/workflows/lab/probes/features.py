@@ -28,7 +28,7 @@ from pvvae.workflows.lab.probes.head import folded
 PIXELS = "pixels"
 """The label of the raw-pixel source."""
 DEFAULT_TIME = 0.2
-"""Share of noise that a denoiser is shown. The paper names none; DIFT (arXiv 2306.03881) shows a
+"""The default noise level of a denoiser's input. The paper has none; DIFT (arXiv 2306.03881) uses a
 fifth of its steps to find correspondences in video (t = 201 of 1,000)."""
 
 
@@ -42,7 +42,7 @@ class FeatureSource(ABC):
     digest: str
     """A cache key for all that the features depend on, including weights."""
     stride: Stride
-    """Pixels per cell; the first group is one frame."""
+    """The features' temporal and spatial strides; the first group is one frame."""
     vae: PredictiveVAE | None = None
     """The VAE behind the features, if any; its reconstruction error is a floor for the probe."""
 
@@ -71,7 +71,7 @@ class FeatureSource(ABC):
 
 
 class PixelFeatures(FeatureSource):
-    """The pixels themselves, folded into cells: what a head knows without any network."""
+    """Raw pixels rearranged into patches: the baseline features, which need no network."""
 
     def __init__(self, stride: Stride) -> None:
         """Use cells of the given stride."""
@@ -95,7 +95,7 @@ class LatentFeatures(FeatureSource):
         self.digest = encoder_digest(vae.backbone)
 
     def features(self, x: Tensor, *, clip: str) -> Tensor:
-        """Latents."""
+        """The means of the clip's posterior."""
         return self._backbone.encode(x).mean.float()
 
 
@@ -170,7 +170,7 @@ class DenoiserFeatures(FeatureSource):
 
 
 def _at_places(tokens: Tensor, *, h: int, w: int) -> Tensor:
-    """(B, t, h * w, F), or features that have their places already, as (B, F, t, h, w)."""
+    """Reshape tokens (B, t, h * w, F) to (B, F, t, h, w); 5D features are returned unchanged."""
     if tokens.ndim == 5:
         return tokens
     return rearrange(tokens, "b t (h w) f -> b f t h w", h=h, w=w)

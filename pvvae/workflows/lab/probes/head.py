@@ -24,10 +24,9 @@ class HeadConfig:
     """Sizes of a head and how it learns. All numbers are ours."""
 
     width: Count = 64
-    """Channels where the features' cells are; each doubling of the size halves them, down to a
-    quarter."""
+    """Channels at the features' resolution; each 2x upsampling halves them, down to a quarter."""
     blocks: Number = 2
-    """Residual convolutions before anything is enlarged."""
+    """The number of residual convolution blocks before upsampling."""
     steps: Count = 2000
     batch: Count = 8
     lr: Positive = 1e-3

@@ -51,7 +51,7 @@ from pvvae.workflows.report.tables.table import ScoredSubject, Table, make_table
 # --- Pictures of predictions
 
 DOTS = 24
-"""Most points of a picture. Ours: more would hide it."""
+"""The most points drawn on a picture. Ours: more would hide the frame."""
 FASTEST = 99
 """Percentile of the true speed that has full colour: the very fastest are a few pixels. Ours."""
 
@@ -101,7 +101,7 @@ def followed(
     start: Tensor,
     answers: Sequence[tuple[str, Tensor]],
 ) -> list[tuple[str, Frames]]:
-    """A frame with points, and where each answer has them in the last one, in the same colours.
+    """Draw the query points on the first frame, and each method's predictions on the last.
 
     Args:
         first: its caption, and the frame (H, W, 3).
@@ -182,7 +182,7 @@ def probe_table(found: Sequence[ProbedSource], *, title: str) -> Table:
 
 
 def _heads_apart(found: Sequence[ProbedSource], entry: ScoreEntry) -> list[str]:
-    """A sentence of each head's own mean, where there are several."""
+    """A remark that lists each head's mean score; empty if there is only one head."""
     if found[0].results.counts["heads"] == 1:
         return []
     each = "; ".join(
@@ -214,7 +214,7 @@ def _rival(one: ProbedSource, who: str, words: str) -> ScoredSubject:
 
 
 def _probe_row(one: ProbedSource, who: str) -> dict[str, dict[str, object]]:
-    """What make_table reads of a row; nothing where there is no such rival."""
+    """The metrics of the probe or baseline ``who`` for ``make_table``; empty if it has none."""
     values: dict[str, Value] = {
         _split(name)[1]: value
         for name, value in one.results.metrics.items()
@@ -248,7 +248,7 @@ TITLES = {
 def write_page(
     found: Sequence[ProbedSource], question: ProbeQuestion, out: Path
 ) -> tuple[str, Path]:
-    """Write OUT/index.html, OUT/table.md and OUT/table.tex; the table as text, and the page.
+    """Write index.html, table.md and table.tex; return the table as text and the page's path.
 
     Raises:
         ConfigError: if the disk is full or refuses.
@@ -278,7 +278,7 @@ def write_page(
 
 
 def write_tables(grid: Grid, page: str, out: Path) -> str:
-    """Write a page and its table as Markdown and LaTeX; the table as text.
+    """Write a page and its table as Markdown and LaTeX, and return the table as text.
 
     Raises:
         ConfigError: if the disk is full or refuses.
@@ -359,7 +359,7 @@ TRACER_TITLE = "Points followed by the predictive decoder alone"
 def write_tracer_page(
     found: Sequence[TracedPoints], clips: AnalysedClips, out: Path
 ) -> tuple[str, Path]:
-    """Write OUT/index.html, OUT/table.md and OUT/table.tex; the table as text, and the page.
+    """Write index.html, table.md and table.tex; return the table as text and the page's path.
 
     Raises:
         ConfigError: if the disk is full or refuses.
@@ -417,7 +417,7 @@ def _tracer_column(score: str, which: str) -> Score:
 
 
 def _tracer_row(one: TracedPoints, who: str) -> Mapping[str, Mapping[str, object]]:
-    """What make_table reads of a row."""
+    """The metrics of the tracer or baseline ``who``, in the form that ``make_table`` reads."""
     own = {
         name.removeprefix(f"{who}_"): value.plain()
         for name, value in one.results.metrics.items()
@@ -429,7 +429,7 @@ def _tracer_row(one: TracedPoints, who: str) -> Mapping[str, Mapping[str, object
 def _pictures(
     found: Sequence[TracedPoints], clips: AnalysedClips
 ) -> list[list[tuple[str, Frames]]]:
-    """Points of each clip shown in the last frame seen, and where they are said to end."""
+    """Draw each shown clip's query points, and their true and predicted final positions."""
     made = []
     for number, (points, _) in enumerate(found[0].shown):
         frames, observed = clips.frames(number), found[0].results.protocol["observed"]

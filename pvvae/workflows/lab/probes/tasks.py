@@ -40,7 +40,7 @@ class ProbeTask(ABC):
         """
 
     def depends_on(self, clips: AnalysedClips) -> dict[str, str]:
-        """What its numbers depend on, in words."""
+        """The task's protocol: a description of the settings that its scores depend on."""
         return dict(self.protocol)
 
     @abstractmethod
@@ -53,7 +53,7 @@ class ProbeTask(ABC):
 
     @abstractmethod
     def truth(self, clips: AnalysedClips, number: int, frames: Frames) -> Tensor:
-        """The right answer (C, K, H, W)."""
+        """The ground truth (C, K, H, W) of clip ``number``."""
 
     @abstractmethod
     def loss(self, answer: Tensor, truth: Tensor) -> Tensor:
@@ -65,14 +65,14 @@ class ProbeTask(ABC):
 
     @abstractmethod
     def rivals(self, frames: Frames) -> dict[str, Tensor]:
-        """Answers (C, K, H, W) that need no features, by name; :data:`MEAN` is every task's."""
+        """The baselines' predictions (C, K, H, W), by name; every task also gets :data:`MEAN`."""
 
     def floor(self, frames: Frames, vae: PredictiveVAE) -> Tensor | None:
         """The VAE's reconstruction of the right answer; None if that does not apply."""
         return None
 
     def read_off(self, features: Tensor, truth: Tensor, stride: Stride) -> Tensor | None:
-        """An answer that features (F, t, h, w) give without a head; None where there is no way."""
+        """A zero-shot prediction from features (F, t, h, w); None if the task has none."""
         return None
 
 
@@ -123,7 +123,7 @@ class FlowTask(ProbeTask):
 
 
 class NextFrameTask(ProbeTask):
-    """The frame after those that were seen, in [0, 1]."""
+    """Predicting the frame that follows the observed ones, with pixels in [0, 1]."""
 
     name = "next-frame"
     channels = 3
@@ -140,7 +140,7 @@ class NextFrameTask(ProbeTask):
         self.observed = observed
 
     def check(self, clips: AnalysedClips) -> None:
-        """Any clips have a next frame."""
+        """Accept all clips, since this task needs no annotations."""
 
     def seen(self, frames: Frames) -> Frames:
         return frames[: self.observed]

@@ -48,14 +48,14 @@ Predict = Callable[[Tensor], Tensor]
 
 @dataclass(frozen=True, kw_only=True)
 class TracerConfig:
-    """The spot, and how it is found again. All numbers are ours, in pixels of a side of 64."""
+    """Settings of the spot that marks a point. All are ours; lengths are for 64-pixel frames."""
 
     radius: float = 2.0
     """Standard deviation of the Gaussian spot: about the size of a moving object's parts."""
     strength: float = 0.5
     """The change of brightness at the spot's centre, for pixels in [-1, 1]."""
     reach: float = 4.0
-    """Pixels around the largest difference whose centre of mass is the point."""
+    """The radius around the largest difference in which the centre of mass is taken."""
     batch: Count = 16
     """Points predicted at once."""
 
@@ -92,7 +92,7 @@ def traced(
 
 
 def _spots(points: Tensor, height: int, width: int, *, radius: float) -> Tensor:
-    """(N, 1, H, W) Gaussians with a middle of 1."""
+    """Gaussian spots (N, 1, H, W) with a peak of 1, centred on the points."""
     y = torch.arange(height, device=points.device)[:, None]
     x = torch.arange(width, device=points.device)
     dx, dy = (points[:, axis, None, None] for axis in (0, 1))
@@ -140,7 +140,7 @@ class TracedPoints:
     label: str
     results: Results
     shown: Sequence[tuple[Points, NDArray[np.float64]]]
-    """Points of each clip shown, and (N, T', 2) where they were found in the frames after."""
+    """Each shown clip's true points, and their predicted later positions (N, T', 2)."""
 
 
 def probe_tracers(
@@ -242,7 +242,7 @@ def _metrics(
     observed: int,
     seed: int,
 ) -> dict[str, Value]:
-    """``WHO_SCORE_WHICH``: means over clips; those without such points are counted."""
+    """Mean scores over clips, as ``METHOD_SCORE_POINTS``; a note counts clips without points."""
     q = clips.question
     scale = np.array([SIDE / q.width, SIDE / q.height])
     scores: dict[str, list[TrackingScores | None]] = {}
@@ -280,7 +280,7 @@ def _scored(
     observed: int,
     scale: NDArray[np.float64],
 ) -> TrackingScores | None:
-    """Scores of some points, in pixels of 256; a tracer does not say whether a point is seen."""
+    """Score the chosen points at 256 x 256. A tracer predicts all of them as visible."""
     tracks = points.tracks[chosen] * scale
     found = tracks.copy()
     found[:, observed:] = places[chosen] * scale

@@ -29,7 +29,7 @@ from pvvae.workflows.lab.scenes.ground_truth import MOVES, NUM_TRACKS, past_flow
 # --- Metrics
 
 QueryMode = Literal["first", "strided"]
-"""Which frames of a point count: those after its query alone, or all but that of its query."""
+"""The frames that are scored: those after the query ("first"), or all but the query's."""
 SIDE = 256
 """Errors are reported in pixels of a square frame with this side."""
 THRESHOLDS = (1, 2, 4, 8, 16)
@@ -50,15 +50,15 @@ class Queries:
     """Query points; one track may have several."""
 
     frames: NDArray[np.int64]
-    """(Q,) frame of each."""
+    """The frame index (Q,) of each query."""
     points: NDArray[np.float64]
-    """(Q, 2) x and y there."""
+    """The position (Q, 2) of each query in its frame, as x and y."""
     tracks: NDArray[np.int64]
-    """(Q,) which track it is of."""
+    """The track index (Q,) of each query."""
 
 
 def first_queries(tracks: Tracks, visible: Seen) -> Queries:
-    """The first frame in which each point is seen; points that never are have none."""
+    """Query each track in its first visible frame, skipping tracks that are never visible."""
     known = np.flatnonzero(visible.any(axis=1))
     frames = visible[known].argmax(axis=1)
     return Queries(frames, tracks[known, frames], known)
@@ -184,9 +184,9 @@ class Points:
     tracks: NDArray[np.float64]
     """(N, T, 2) in pixels."""
     visible: NDArray[np.bool_]
-    """(N, T)."""
+    """Whether each point is visible in each frame, as (N, T)."""
     velocity: NDArray[np.float64]
-    """(N, 2) pixels a frame, when they are last seen."""
+    """The velocity (N, 2) in the last observed frame, in pixels per frame."""
 
     @property
     def moving(self) -> NDArray[np.bool_]:
@@ -254,7 +254,7 @@ def points_that_were_followed(
 # --- Zero-shot tracking
 
 TEMPERATURE = 0.1
-"""What cosines are divided by: DIFT's for labels of video (arXiv 2306.03881, ``eval_davis.py``)."""
+"""The softmax temperature of DIFT's label propagation (arXiv 2306.03881, ``eval_davis.py``)."""
 MATCH_RADIUS = 2
 """The soft-argmax's radius around the best match, in cells. Ours: neighbours give positions between
 cells, and distant lookalikes are ignored."""
@@ -282,7 +282,7 @@ def matched(features: Tensor, points: Tensor, stride: Stride) -> Tensor:
 
 
 def _of_frames(features: Tensor, stride: Stride) -> Tensor:
-    """Features (F, t, h, w) of groups as (F, T, h, w) of frames, mixed between groups' middles."""
+    """Interpolate features (F, t, h, w) to frames (F, T, h, w), linearly between group centres."""
     groups, time = features.shape[1], stride.time
     frames = torch.arange(1 + (groups - 1) * time, device=features.device)
     # Group k > 0 has frames (k - 1) time + 1 to k time, and the first group one frame.
@@ -306,7 +306,7 @@ def _at(frame: Tensor, points: Tensor, stride: Stride) -> Tensor:
 
 
 def _soft_argmax(like: Tensor) -> Tensor:
-    """(N, T, 2) x and y in cells of the mean place around the largest of (N, T, h, w)."""
+    """The soft-argmax (N, T, 2), as x and y in cells, near the peaks of scores (N, T, h, w)."""
     height, width = like.shape[2:]
     peak = like.flatten(2).argmax(dim=2)[..., None, None]
     y = torch.arange(height, device=like.device)[:, None]
@@ -321,7 +321,7 @@ def _soft_argmax(like: Tensor) -> Tensor:
 
 
 class TrackingTask(ProbeTask):
-    """How far each point of the first frame has moved until every later frame, and if it is seen.
+    """Predicting the displacement and visibility of first-frame points in all later frames.
 
     An answer (3, K, H, W) says so of every pixel: x and y in pixels, and above a half where the
     point is seen. The truth is known of some pixels, and NaN elsewhere.
@@ -363,7 +363,7 @@ class TrackingTask(ProbeTask):
         return torch.from_numpy(truth)
 
     def loss(self, answer: Tensor, truth: Tensor) -> Tensor:
-        """Distance of visible points, and the squared error of whether any is seen."""
+        """The mean position error of visible points, plus the squared error of visibility."""
         known = truth[:, 2].isfinite()
         visible = known & (truth[:, 2] > 0.5)
         off = (answer[:, :2] - truth[:, :2].nan_to_num()).square().sum(dim=1).add(1e-6).sqrt()
@@ -409,7 +409,7 @@ class TrackingTask(ProbeTask):
 
 
 def _of_points(each: Tensor, asked: Tensor) -> np.ndarray:
-    """(3, K, H, W) -> (N, 1 + K, 3) of the pixels that are asked for, at rest and seen at first."""
+    """Gather tracks (N, 1 + K, 3) from (3, K, H, W), prepending a still, visible first frame."""
     later = each[:, :, asked].permute(2, 1, 0).double().numpy()
     first = np.broadcast_to([0.0, 0.0, 1.0], (len(later), 1, 3))
     return np.concatenate([first, later], axis=1)

@@ -44,7 +44,7 @@ class ProbeSamples:
 
 
 def channel_moments(read: ReadClip, chosen: Sequence[int]) -> tuple[Tensor, Tensor]:
-    """Mean and deviation (C,) of every channel over clips; one that never varies counts as 1.
+    """Each channel's mean and standard deviation (C,) over clips; a deviation of 0 becomes 1.
 
     Pixels of which nothing is known are NaN, and have no part in it.
     """
@@ -66,7 +66,7 @@ def channel_moments(read: ReadClip, chosen: Sequence[int]) -> tuple[Tensor, Tens
 def new_head(
     samples: ProbeSamples, chosen: Sequence[int], task: ProbeTask, config: HeadConfig, *, seed: int
 ) -> ProbeHead:
-    """An untrained head that knows the scale of the features and of the truth of some clips."""
+    """An untrained head that normalises features and targets by the chosen clips' statistics."""
     width = samples.features(chosen[0]).shape[0]
     head = fresh_head(width, task.channels, samples.stride, config, seed=seed)
     for read, mean, deviation in (
@@ -133,7 +133,7 @@ class KeptClips:
     """A disk cache of ground truth, baseline errors and features, for one task's clips."""
 
     def __init__(self, clips: AnalysedClips, task: ProbeTask, kept: ItemResults) -> None:
-        """Nothing is computed yet; ``seen`` frames of each clip will be."""
+        """Set up the cache without filling it; ``seen`` is the number of input frames."""
         self.clips, self.task, self.kept = clips, task, kept
         self.seen = len(task.seen(clips.frames(0)))
         where = clips.protocol()
@@ -143,7 +143,7 @@ class KeptClips:
         return len(self.clips)
 
     def prepare_truths(self, title: str) -> None:
-        """Keep every clip's truth."""
+        """Compute and cache every clip's ground truth."""
         with progress(title, len(self)) as bar:
             for number in range(len(self)):
                 if not self.kept.has(self._key("truth", number)):
@@ -163,7 +163,7 @@ class KeptClips:
                 bar.update()
 
     def prepare_features(self, source: FeatureSource, title: str) -> ProbeSamples:
-        """Keep every clip's features of one source.
+        """Compute and cache every clip's features from one source, and return their reader.
 
         Raises:
             ConfigError: naming the source, if it does not take such clips, or gives what is not
@@ -187,11 +187,11 @@ class KeptClips:
         )
 
     def truth(self, number: int) -> torch.Tensor:
-        """The right answer of a clip."""
+        """The cached ground truth of a clip."""
         return self._row("truth", number)["truth"]
 
     def rivals(self, number: int) -> ItemRow:
-        """Errors of each rival on a clip, by name."""
+        """Errors of each baseline on a clip, by name."""
         return self._row("rivals", number)
 
     def floor(self, source: FeatureSource, number: int) -> torch.Tensor | None:
@@ -228,9 +228,9 @@ class KeptClips:
 
 FILE = "analysis.json"
 HEADS = "by_seed"
-"""Name of each head's means among the facts of a result."""
+"""The key in ``Results.facts`` of each head's mean scores."""
 OWN, FLOOR, MATCHED = "probe", "rebuilt", "matched"
-"""Rows of a table that each source has of its own."""
+"""The table rows of each source: its probe, its VAE's reconstruction, and zero-shot matching."""
 VALIDATION = 5
 """One training clip in this many is held out to choose the block and the noise level. Ours."""
 
@@ -251,15 +251,15 @@ class ProbeQuestion:
 
 @dataclass(frozen=True)
 class ProbedSource:
-    """One source of features, the best of its blocks and times."""
+    """The probe results of one feature source, at its best block and noise level."""
 
     label: str
     about: str
     results: Results
     errors: Tensor
-    """(N, scores) of each clip tested on, means over heads; NaN where it has no such pixels."""
+    """The test clips' scores (N, scores), averaged over heads; NaN if no pixel counts."""
     answers: Sequence[Tensor]
-    """What the first head says of each clip shown, (C, K, H, W)."""
+    """The first head's prediction (C, K, H, W) for each shown clip."""
 
 
 def probe_trained(
@@ -300,7 +300,7 @@ def probe_trained(
 
 
 def differences(found: Sequence[ProbedSource], *, seed: int) -> dict[str, list[Value]]:
-    """By ``ONE - OTHER``, how much larger one's errors are on the same clips, for each score."""
+    """The paired difference in each score between every two sources, keyed ``ONE - OTHER``."""
     return {
         f"{one.label} - {other.label}": [
             _value(column, seed) for column in (one.errors - other.errors).T
@@ -367,7 +367,7 @@ class _Bench:
         return ProbedSource(source.label, source.about, results, errors.mean(dim=0), answers)
 
     def _head(self, source: FeatureSource, read: ProbeSamples, *, seed: int) -> ProbeHead:
-        """The head of a seed, as it was kept or fitted now."""
+        """Load the head of this seed from the cache, training it first if it is missing."""
         q, device = self.q, distributed.device()
         clips = [self.train.clips.drawn.chosen[n].sha256 for n in self.fitting]
         size = q.train.protocol()["size"]
@@ -385,7 +385,7 @@ class _Bench:
         return head.to(device).eval().requires_grad_(False)
 
     def _errors(self, head: ProbeHead, samples: ProbeSamples) -> Tensor:
-        """(N, scores) on the test clips."""
+        """A head's scores (N, scores) on the test clips."""
         task, device = self.q.task, distributed.device()
         rows = []
         for n in range(len(self.test)):
@@ -404,7 +404,7 @@ class _Bench:
     def _metrics(
         self, errors: Tensor, source: FeatureSource, held: ProbeSamples
     ) -> dict[str, Value]:
-        """``WHO_SCORE`` of the probe and each rival: means over clips, heads' mean first."""
+        """The scores of the probe and each baseline, averaged over heads and then over clips."""
         by_who = {OWN: errors.mean(dim=0)} | self._rivals()
         numbers = range(len(self.test))
         for who, each in (
@@ -422,13 +422,13 @@ class _Bench:
         }
 
     def _read_off(self, held: ProbeSamples, number: int) -> Tensor | None:
-        """Errors of what a clip's features say without a head."""
+        """The errors of a clip's zero-shot prediction; None if the task has none."""
         truth = held.truth(number)
         answer = self.q.task.read_off(held.features(number), truth, held.stride)
         return None if answer is None else self.q.task.errors(answer, truth)
 
     def _rivals(self) -> dict[str, Tensor]:
-        """Errors (N, scores) by name."""
+        """Each baseline's errors (N, scores) on the test clips, by name."""
         task = self.q.task
         total = torch.stack(
             [self.train.truth(n).double().nanmean(dim=(1, 2, 3)) for n in self.fitting]

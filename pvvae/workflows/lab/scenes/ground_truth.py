@@ -23,13 +23,13 @@ class Truth:
     flow: NDArray[np.float32]
     """(T - 1, H, W, 2) displacement in x and y of each pixel's content to the next frame."""
     occluded: NDArray[np.bool_]
-    """(T - 1, H, W) whether it is then behind something else, or outside the frame."""
+    """(T - 1, H, W) whether each pixel's content is hidden or out of view in the next frame."""
     owner: NDArray[np.uint8]
-    """(T, H, W) what a pixel shows: 0 the background, then the sprites from behind."""
+    """(T, H, W) the layer at each pixel: 0 is the background, then sprites from back to front."""
     tracks: NDArray[np.float32]
     """(T, N, 2) where points of the first frame are."""
     visible: NDArray[np.bool_]
-    """(T, N) whether they can be seen."""
+    """(T, N) whether each tracked point is visible."""
 
     def to_bytes(self) -> bytes:
         """Bytes of a ``.npz`` whose arrays have the names of these fields."""
@@ -122,17 +122,17 @@ def _pairs(points: Coordinates) -> NDArray[np.float64]:
 
 
 MOVES = 0.5
-"""Pixels a frame from which on something counts as moving. Ours: a slide is 1 to 3 of 64, and what
-drifts by less than half a pixel is rather still."""
+"""The least speed, in pixels per frame, that counts as moving. Ours: a slide is 1 to 3 of 64, and
+a drift of less than half a pixel is nearly still."""
 FILLED = 0.3
 """The splatted weight below which a pixel is filled from its neighbours. Ours: the largest zoom,
 1.35, leaves more than half."""
 
 
 def past_flow(scene: Scene, t: int) -> NDArray[np.float64]:
-    """(H, W, 2) x and y by which what a pixel shows in frame ``t`` moved since the frame before.
+    """The displacement (H, W, 2) of each pixel's content in frame ``t`` since the frame before.
 
-    Known from the past alone, and exact: a rival of predictions that need not estimate anything.
+    It is exact and uses only the past, so it gives a prediction baseline without estimation error.
     """
     grid, moved = scene.grid, np.empty_like(scene.grid)
     owner = foremost(scene, grid, t)
@@ -143,16 +143,16 @@ def past_flow(scene: Scene, t: int) -> NDArray[np.float64]:
 
 
 def moving(scene: Scene) -> NDArray[np.bool_]:
-    """(T, H, W) what moved since the frame before; nothing of the first frame."""
+    """The mask (T, H, W) of pixels that moved since the previous frame; all False in frame 0."""
     frames = range(1, scene.settings.frames)
     fast = [np.hypot(*np.moveaxis(past_flow(scene, t), -1, 0)) >= MOVES for t in frames]
     return np.stack([np.zeros(scene.grid.shape, np.bool_), *fast])
 
 
 def extrapolated(clip: Frames, scene: Scene, *, observed: int) -> Frames:
-    """The first ``observed`` frames of a scene's clip (T, H, W, 3), then the last of them moved on.
+    """Continue the first ``observed`` frames of a clip (T, H, W, 3) at constant velocity.
 
-    Everything keeps the velocity that it had there, before what was behind it; what then comes to
+    Layers keep their last observed velocity and their depth order. Any area that comes to
     light is filled with the background nearest to it. Two frames at least must be observed.
     """
     t = observed - 1

@@ -23,7 +23,7 @@ class Clip:
     frames: Frames
     """(T, H, W, 3)."""
     observed: int
-    """Frames that an encoder is shown where the rest is predicted."""
+    """The number of leading frames that the encoder sees; the rest are predicted."""
     scene: Scene | None = None
     """The synthetic scene that the frames show; None for a real clip."""
 
@@ -48,7 +48,7 @@ def scene_clip(
     observed: int,
     pictures: Pictures | None = None,
 ) -> Clip:
-    """Scene ``index`` of ``seed``, all kinds of motion in turn, of which a few frames are observed.
+    """Render scene ``index`` of ``seed`` as an evaluation clip; motion types cycle by index.
 
     Raises:
         ConfigError: if a package whose pictures it is made of is missing.

@@ -43,7 +43,7 @@ PHOTOGRAPHS = (
     _scikit_image("gravel", "c48615b451bf1e606fbd72c0aa9f8cc0f068ab7111ef7d93bb9b0f2586440c12"),
 )
 FRAMES = ((BUNNY, 0), (BUNNY, 100), (CARPHONE, 0), (CITY, 0), (CITY, 150))
-"""Frames of videos. None of bikes, which the quickstart holds out."""
+"""The video frames used as textures. None is from bikes, which the quickstart holds out."""
 
 
 @dataclass(frozen=True)
@@ -75,13 +75,13 @@ class Pictures:
     def square(
         self, which: float, *, part: float, place: Sequence[float], side: int
     ) -> NDArray[np.float32]:
-        """A square part of one of them as texels (side, side, 3), from 0 to 255.
+        """Crop and resize a square of one picture to a texture (side, side, 3), from 0 to 255.
 
         Args:
             which: the picture, from 0 to 1 through all of them.
             part: side of the square, relative to the picture's shorter one.
             place: (x, y), from 0, the left or upper edge, to 1.
-            side: texels.
+            side: the texture's side, in texels.
         """
         image = self.images[int(which * len(self.images))]
         rows, columns = image.shape[:2]
@@ -105,7 +105,7 @@ def packaged_pictures() -> Pictures:
 
 
 def _packaged_with_fast_colours() -> Iterable[Frames]:
-    """The first release converted frames with swscale's default flags, about a level darker."""
+    """The pictures as the first release read them: by swscale's defaults, about a level darker."""
     yield from (read_image(photograph.path()) for photograph in PHOTOGRAPHS)
     for video, number in FRAMES:
         with opened(video.path(), None) as (container, stream):
@@ -114,7 +114,7 @@ def _packaged_with_fast_colours() -> Iterable[Frames]:
 
 
 def _without_compositing(paths: Sequence[Path]) -> Iterable[Frames]:
-    """Version 0.1.0 dropped alpha, and knew fewer suffixes."""
+    """Read images as version 0.1.0 did, which dropped alpha and knew fewer suffixes."""
     known = (path for path in paths if path.suffix.lower() in COMMON_IMAGE_SUFFIXES)
     return (read_image(path, composite=False) for path in known)
 

@@ -21,9 +21,9 @@ from pvvae.workflows.lab.scenes.pictures import Pictures
 # --- Settings
 
 Side = Annotated[int, Range(16, 65_536)]
-"""Rows or columns. Ours: below 16 a sprite is a spot of 3."""
+"""A frame's height or width. Ours: below 16 pixels, a sprite is only a 3-pixel spot."""
 KINDS = ("slide", "accelerate", "rotate", "pan", "zoom")
-"""How things move; in the last two it is the camera that does. A scene's class."""
+"""The motion types, which are also the scenes' classes. The last two move the camera."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -61,7 +61,7 @@ class SceneSettings:
 
     @property
     def short_side(self) -> int:
-        """Pixels of one unit of length."""
+        """The frame's shorter side in pixels, which is a scene's unit of length."""
         return min(self.height, self.width)
 
 
@@ -97,7 +97,7 @@ def course(*parts: int | str, intervals: int, predictability: float) -> Values:
 
 
 def heading(turns: Values) -> Path:
-    """Directions as numbers of length 1."""
+    """Convert angles, given as fractions of a turn, to unit complex numbers."""
     there: Path = np.exp(2j * np.pi * turns)
     return there
 
@@ -113,7 +113,7 @@ def sense(course: Values) -> Values:
 
 
 def surging(phase: float, *, frames: int) -> Values:
-    """(frames,) time that runs faster and slower: 1 a frame in the mean."""
+    """A warped time axis (frames,) that speeds up and slows down, averaging 1 per frame."""
     t = np.arange(frames)
     swing = SURGE * PERIOD / (2 * np.pi)
     time: Values = t - swing * (np.cos(2 * np.pi * t / PERIOD + phase) - np.cos(phase))
@@ -143,14 +143,14 @@ class Layer:
     pitch: float
     """Length of a texel."""
     shift: Coordinates
-    """(T,) where its middle is."""
+    """The position (T,) of the layer's centre in each frame."""
     turn: Coordinates
-    """(T,) its angle and scale."""
+    """The layer's rotation and scale (T,) in each frame, as complex factors."""
     endless: bool = False
-    """Whether it goes on beyond its edges, mirrored; else there is nothing."""
+    """Whether the texture is mirrored beyond its edges; otherwise it is transparent there."""
 
     def on_picture(self, points: Coordinates, t: int) -> Coordinates:
-        """Which points of the picture are at these of the screen, in frame ``t``."""
+        """Map screen coordinates in frame ``t`` to the coordinates of the layer's picture."""
         there: Coordinates = (points - self.shift[t]) / self.turn[t]
         return there
 
@@ -199,7 +199,7 @@ class Layer:
     def _split(
         self, x: NDArray[np.float64], side: int
     ) -> tuple[NDArray[np.intp], NDArray[np.float32]]:
-        """The texel before each coordinate (...), and how far (..., 1) that is on to the next."""
+        """Split coordinates (...) into the lower texel's index and a fraction (..., 1)."""
         last = side - 1
         # Beyond the edge of a sprite there are its outermost texels, which are transparent.
         x = last - np.abs(x % (2 * last) - last) if self.endless else x.clip(0, last)
@@ -226,13 +226,13 @@ SWELLING = (0.01, 0.03)
 RADIUS = (0.12, 0.22)
 """A sprite's mean radius."""
 BULGES = (2, 3, 4, 5)
-"""Waves in the outline of a sprite."""
+"""The angular frequencies of the waves that deform a sprite's outline."""
 BULGE = 0.12
-"""The most that one of them adds to the radius; four together leave it positive."""
+"""The largest amplitude of one wave, relative to the radius; all four leave the radius positive."""
 ARENA = 0.4
 """How far a sprite's centre may be from the frame's, in x and in y."""
 GROUND = 1.5
-"""Side of the background before it is seen again, mirrored."""
+"""The side of the background texture, beyond which it repeats, mirrored."""
 TINT = (0.6, 1.4)
 """Factors on a sprite's colours, so that it is told from the background of the same picture."""
 
@@ -284,7 +284,7 @@ class Scene:
 
 
 def draw_scene(settings: SceneSettings, *, seed: int, index: int, pictures: Pictures) -> Scene:
-    """Scene ``index`` of ``seed``.
+    """Generate scene ``index`` of ``seed``. Motion types cycle, so that any set is balanced.
 
     Kinds take turns, so that each has its share of any set. Every thing is drawn by a generator of
     its own: neither size nor length nor the number of other things changes it.
@@ -298,7 +298,7 @@ def draw_scene(settings: SceneSettings, *, seed: int, index: int, pictures: Pict
 
 @dataclass(frozen=True)
 class _Camera:
-    """Where it looks, and how much it enlarges, in every frame."""
+    """The camera's position and zoom in every frame."""
 
     centre: Path
     zoom: Values
@@ -306,7 +306,7 @@ class _Camera:
 
 @dataclass(frozen=True)
 class _Drawing:
-    """All that is drawn for one scene."""
+    """Generates the random background, camera and sprites of one scene."""
 
     settings: SceneSettings
     kind: str
@@ -315,7 +315,7 @@ class _Drawing:
     pictures: Pictures
 
     def background(self) -> tuple[Layer, _Camera]:
-        """The layer behind all others, and the camera, whose motion is all it has."""
+        """Generate the camera and the background layer, which moves only with the camera."""
         which, part, x, y, pan, swelling, phase = self._numbers("background", 7)
         centre = np.zeros(self.settings.frames, np.complex128)
         zoom = np.ones(self.settings.frames)
@@ -332,7 +332,7 @@ class _Drawing:
         return ground, _Camera(centre, zoom)
 
     def sprite(self, number: int, camera: _Camera) -> Layer:
-        """One cut-out."""
+        """Generate foreground sprite ``number``, with its texture, outline and motion."""
         x, y, angle, phase, pace, spin = self._numbers(f"sprite {number}", 6)
         frames, speed = self.settings.frames, self.settings.speed
         clock = surging(2 * np.pi * phase, frames=frames)

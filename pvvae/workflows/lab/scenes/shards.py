@@ -43,7 +43,7 @@ VERSION = 1
 
 @dataclass(frozen=True, kw_only=True)
 class SceneSet:
-    """Scenes 0 .. clips - 1 of a seed."""
+    """The specification of a synthetic data set: the first ``clips`` scenes of a seed."""
 
     settings: SceneSettings
     clips: Count
@@ -51,7 +51,7 @@ class SceneSet:
     truth: bool = False
     """Whether flow, occlusion and tracks are written too: six times the bytes."""
     shards: Count = 16
-    """Fewest tars, if there are as many clips; one for each of the paper's 16 processes."""
+    """The minimum number of shards, given enough clips: one per process of the paper's 16."""
     clips_per_shard: Count = 256
     """Most clips in a tar, as when videos are packed."""
 
