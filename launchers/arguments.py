@@ -26,7 +26,7 @@ class Parser(argparse.ArgumentParser):
     """An argument parser whose errors are one line."""
 
     def error(self, message: str) -> NoReturn:
-        """Raise what argparse would have printed below the whole usage."""
+        """Raise argparse's error message as a ConfigError, without printing the usage."""
         command = self.prog.partition(" ")[2]
         where = f"{command}: " if command else ""
         raise ConfigError(f"{where}{message}; see `{self.prog} --help`")
@@ -69,7 +69,7 @@ def add_command(
 
 
 def add_overrides(command: Parser) -> None:
-    """Declare ``key.path=value`` words."""
+    """Add the positional ``key.path=value`` arguments, which override config values."""
     command.add_argument(
         "overrides",
         nargs="*",
@@ -97,7 +97,7 @@ def number(kind: Any) -> Callable[[str], Any]:
 
 
 def add_blocks(parser: argparse.ArgumentParser, *, default: int, what: str) -> None:
-    """``--blocks``: how often a bench times each ``what``."""
+    """Add the option ``--blocks``, the number of times a benchmark measures each ``what``."""
     parser.add_argument(
         "--blocks",
         type=number(ranges.Several),
@@ -108,10 +108,10 @@ def add_blocks(parser: argparse.ArgumentParser, *, default: int, what: str) -> N
 
 
 def existing_file(path: Path, what: str) -> Path:
-    """``path``, if it is a file.
+    """Check that ``path`` is a file, and return it. ``what`` describes it in the error.
 
     Raises:
-        ConfigError: if not.
+        ConfigError: if there is no such file.
     """
     if not path.is_file():
         raise ConfigError(f"{path}: no such {what}")
@@ -134,7 +134,7 @@ def folder_anywhere(word: str) -> Path | str:
 
 
 def rows_and_columns(option: str, word: str) -> tuple[int, int]:
-    """A size as ``256x448``.
+    """Parse a size such as ``256x448`` into height and width.
 
     Raises:
         ConfigError: if it is not written so, or a number is out of range.
@@ -203,7 +203,7 @@ def add_outdated_choice(parser: argparse.ArgumentParser, *, retrain: bool = Fals
 
 
 def given_flags(arguments: argparse.Namespace, *names: str) -> list[str]:
-    """Those of these options that the user gave, as words for repeating the command."""
+    """The options in ``names`` that the user set, as arguments for repeating the command."""
     words = []
     for name in names:
         if value := vars(arguments)[name.replace("-", "_")]:

@@ -39,7 +39,7 @@ three ways in:
 
 
 def main(words: Sequence[str] | None = None) -> int:
-    """Run one command; exit status 0, or 2 after one line about a mistake of the user's."""
+    """Run a command and return its exit status. A user error prints one line and returns 2."""
     left = BEGINS_ANEW
     if isinstance(sys.stdout, io.TextIOWrapper) and sys.stdout.errors == "strict":
         sys.stdout.reconfigure(errors="backslashreplace")  # a terminal may lack a name's letters

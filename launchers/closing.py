@@ -70,5 +70,5 @@ def closing(heading: str, facts: Sequence[str] = (), *, then: Sequence[str] = ()
 
 
 def counted(number: int, what: str) -> str:
-    """``1 run``, ``2 runs``."""
+    """Format a count with its noun in the singular or plural, as in ``1 run`` or ``2 runs``."""
     return f"{number} {what}" if number == 1 else f"{number} {what}s"

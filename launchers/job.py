@@ -156,7 +156,7 @@ def _job(path: Path, overrides: Sequence[str], task: ArrayTask | None = None) ->
 
 
 def _group(nodes: Sequence[str]) -> Group:
-    """The processes of a measurement: those that the run would have."""
+    """The process group for a speed measurement, with the same layout as the training run."""
     environment, each = step_environment({}), processes_per_node()
     return Group(processes=each, nodes=len(nodes), srun=srun_words(nodes), environment=environment)
 
@@ -178,7 +178,7 @@ def _tuned(
 
 
 def _failing(run: Path) -> tuple[str, ...]:
-    """The node that was the first to fail, if it has been before and is not avoided yet."""
+    """The node to exclude, if any: one that has repeatedly failed first and is not yet excluded."""
     node = failed_first(run, but=(STOPPED, MISTAKE))
     if node is None or note_failed(run, node) < REPEATED or not not_yet_avoided(run, {node: ""}):
         return ()

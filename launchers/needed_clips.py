@@ -20,7 +20,7 @@ class NeededClips:
 
 
 def needed_clips(path: Path, *, fps: float | None = None) -> NeededClips:
-    """The smallest clips that hold those of every bucket of a config.
+    """The minimum clip length and size to prepare, so that they cover every bucket of a config.
 
     Args:
         path: the config's file.

@@ -38,7 +38,7 @@ def add_overwrite(parser: argparse.ArgumentParser) -> None:
 def check_output(
     out: Path, *, sources: Sequence[Path | None] = (), overwrite: bool, whole: bool = False
 ) -> None:
-    """Refuse to write what would replace something.
+    """Check that writing ``out`` overwrites no input, run file or, unless allowed, old output.
 
     Args:
         out: a file or a folder that is to be written.
@@ -47,7 +47,7 @@ def check_output(
         whole: whether ``out`` is a folder that must be empty, not one to which files are added.
 
     Raises:
-        ConfigError: if ``out`` is a source, a run's own, or there already.
+        ConfigError: if ``out`` is an input, belongs to a run, or already exists.
     """
     for source in sources:
         if source is not None and _same(out, source):
@@ -61,7 +61,7 @@ def check_output(
 
 
 def _has_lost_a_file(folder: Path) -> bool:
-    """Whether a study made this folder with a command, and has to make it again."""
+    """Whether a file is missing from the completed output folder of a study's command."""
     from pvvae.run.completeness import missing_file
 
     return missing_file(folder) is not None
@@ -164,7 +164,7 @@ def check_claim(
         made_by: the command and its input, which an existing note must match.
         names: patterns of the files that will be written.
         overwrite: whether the user allowed such files to be replaced.
-        ours: whether what else is in the folder shows that it is this command's.
+        ours: whether the folder's other contents show that this command created it.
 
     Raises:
         ConfigError: naming a file that something else has made.

@@ -19,7 +19,7 @@ if TYPE_CHECKING:
 # --- Options
 
 FRAMES, SHORT_SIDE = 17, 256
-"""Clips of section 4.1, and what configs/own ask for."""
+"""The default clip length and shorter side, as in section 4.1 and configs/own."""
 
 
 def add_packing_options(command: "Parser", *, held_out: float | None) -> None:
@@ -229,7 +229,7 @@ def chosen_clips(arguments: argparse.Namespace) -> ChosenClips:
 
 
 def _of_config(path: Path, said: Mapping[str, Any]) -> dict[str, Any]:
-    """What a config says of clips: a file of settings, or one that trains on clips."""
+    """Read the packing settings from a settings file, or derive them from a training config."""
     plain = codec.read_yaml(path)
     if "stage" not in plain:
         settings = {name: value for name, value in plain.items() if name != "plugins" or value}

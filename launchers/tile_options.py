@@ -35,7 +35,7 @@ def add_tiles(command: argparse.ArgumentParser, *, default: str) -> None:
 
 
 def height_and_width(word: str) -> tuple[int, int]:
-    """Read 256 or 256x448."""
+    """Parse ``256`` (a square) or ``256x448`` into height and width."""
     height, separator, width = word.partition("x")
     return number(Pixels)(height), number(Pixels)(width if separator else height)
 

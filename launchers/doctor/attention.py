@@ -23,7 +23,8 @@ Attend = Callable[[Tensor, Tensor, Tensor, Mask], Tensor]
 HEADS = (24, 32, 64, 72, 128)
 """Channels of a head in the shipped networks; 72 is Latte-XL's, 128 the paper's VAEs'."""
 TOKENS = 300
-"""More than two tiles of any kernel, and a multiple of none: some faults show only across tiles."""
+"""Test sequence length. It exceeds two tiles of any kernel and is a multiple of no tile size,
+because some faults show only across tiles."""
 TOLERANCES = {torch.float32: 2e-5, torch.bfloat16: 2e-2}
 """Largest error relative to the largest value. Ours: a few roundings of values of size one
 (2**-24 and 2**-9), times the length of a sum here; another mask is wrong by its tens of percent."""
@@ -34,7 +35,8 @@ COMPILED = "flex"
 OTHER_GPU = 3
 """Exit status of a verification on a GPU that the kernel was not made for."""
 PATIENCE = 480.0
-"""Seconds for a verification, in which flash-attn 4 compiles. Ours: a job gives its nodes 600."""
+"""Timeout in seconds for verifying a kernel, which includes compiling flash-attn 4. Ours: a job
+allows 600 for checking its nodes."""
 
 
 @register_check("attention")
@@ -158,14 +160,14 @@ def _with_gradients(
 
 
 def _inputs(width: int, device: str, dtype: torch.dtype) -> tuple[Tensor, Tensor, Tensor]:
-    """Queries, keys and values (2, 2 heads, TOKENS, width) that want gradients."""
+    """Random queries, keys and values (2, 2 heads, TOKENS, width) that require gradients."""
     values = torch.randn(3, 2, 2, TOKENS, width, generator=torch.Generator().manual_seed(0))
     q, k, v = (each.to(device, dtype).requires_grad_() for each in values)
     return q, k, v
 
 
 def _masks() -> tuple[IntervalMask | None, ...]:
-    """No mask, one call for each group, and sequences that are packed into one call."""
+    """The masks to test: none, block-causal (a call per group), and packed sequences (one call)."""
     return None, *(IntervalMask.block_causal(2, size=TOKENS // 2, window=n) for n in (None, 1))
 
 
@@ -190,5 +192,5 @@ def is_installed(distribution: str) -> bool:
 
 
 def _package(name: str) -> str | None:
-    """The package behind a kernel that is no version of flash-attn; torch's own have none."""
+    """The package to import for a kernel other than flash-attn; None for torch's own kernels."""
     return name if name == "xformers" else None

@@ -18,7 +18,7 @@ LOCKED = 2**30
 
 @register_check("infiniband")
 def infiniband(wanted: Wanted) -> Iterator[Finding]:
-    """Ports and locked memory of a GPU node. They can only be wrong for a run on several nodes."""
+    """Check a GPU node's InfiniBand ports and locked memory. Only multi-node runs can fail this."""
     if not torch.cuda.is_available():
         return
     ports = sorted(ADAPTERS.glob("*/ports/*"))
@@ -47,12 +47,12 @@ def infiniband(wanted: Wanted) -> Iterator[Finding]:
 
 
 SLURM_TIMEOUT = 3.0
-"""Seconds that a controller has to answer. Ours: the whole command has ten."""
+"""Timeout in seconds for Slurm's controller. Ours: ``pvvae doctor`` should take ten in all."""
 
 
 @register_check("slurm")
 def slurm(wanted: Wanted) -> Iterator[Finding]:
-    """The cluster's defaults; nothing where there is no Slurm."""
+    """Report the Slurm cluster's defaults, or that Slurm is missing or does not answer."""
     if shutil.which("scontrol") is None:
         yield Finding(name="slurm", found="none here", right=None)
         return
@@ -70,7 +70,7 @@ def slurm(wanted: Wanted) -> Iterator[Finding]:
 
 
 def defaults(settings: str, partitions: str) -> Iterator[Finding]:
-    """Lines about what Slurm gives a job that does not ask.
+    """Report Slurm's defaults for requeueing, partition, time limit and memory.
 
     Args:
         settings: what ``scontrol show config`` prints.

@@ -152,7 +152,7 @@ def _values(plain: Any, key: str) -> list[Any]:
 
 
 def _device() -> Device | None:
-    """The GPU that is here, if a plan knows its kind."""
+    """The specifications of this machine's GPU, if ``pvvae plan`` knows its model."""
     if not has_usable_gpu():
         return None
     name = torch.cuda.get_device_name().lower()

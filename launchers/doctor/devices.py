@@ -14,7 +14,7 @@ NONE_FOUND = "No devices were found"
 IN_JOB = "SLURM_JOB_ID"
 """Slurm's variable in every job."""
 PATIENCE = 60.0
-"""Seconds. Without persistence mode, nvidia-smi can take half a minute on a healthy node."""
+"""Timeout in seconds for nvidia-smi, which can take half a minute without persistence mode."""
 SLOW = f"{SMI} did not answer in time"
 
 
@@ -25,7 +25,7 @@ CPU_WORKERS = 1
 
 
 def processes_here(wanted: Wanted) -> int:
-    """Processes of this node: as asked for, or one for each GPU, or one."""
+    """The number of processes on this node: as requested, or else one per GPU, and at least one."""
     import torch
 
     return wanted.processes or max(1, torch.cuda.device_count())
@@ -65,7 +65,7 @@ OLD_CUDNN = 91_500
 
 @register_check("devices")
 def devices(wanted: Wanted) -> Iterator[Finding]:
-    """Driver, CUDA and the GPUs that processes will see."""
+    """Check the NVIDIA driver, CUDA, cuDNN, and the number and free memory of the visible GPUs."""
     import torch
 
     listed, trouble = driver()
@@ -106,7 +106,7 @@ def cudnn(version: int, *, built: str) -> Finding:
     convolutions in half precision whose channels are not last in memory, as in discriminators.
 
     Args:
-        version: as torch has it: 91002 is 9.10.2.
+        version: the cuDNN version as torch reports it; 91002 is 9.10.2.
         built: the CUDA that torch was built for.
     """
     recent = version > OLD_CUDNN
@@ -129,7 +129,7 @@ def judge(
     environment: Mapping[str, str],
     error: RuntimeError | None = None,
 ) -> Iterator[Finding]:
-    """Lines about driver, CUDA and visible GPUs.
+    """Diagnose problems with the driver, CUDA and GPU visibility from the given observations.
 
     Args:
         listed: GPUs of the machine, a line each, as the driver lists them.
@@ -215,7 +215,7 @@ def judge(
 
 
 def driver() -> tuple[list[str], str]:
-    """GPUs as the driver lists them, and what is wrong with it."""
+    """Query nvidia-smi. Returns a line for each GPU, and an error message that may be empty."""
     if shutil.which(SMI) is None:
         return [], ""
     query = [SMI, "--query-gpu=name,driver_version,memory.total", "--format=csv,noheader"]

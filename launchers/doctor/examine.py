@@ -21,7 +21,7 @@ ORDER = (
 """The order of the checks. Any others follow them."""
 MARKS = {True: "ok", False: "WRONG", None: "-"}
 FOUND = 31
-"""Column of what was found, after mark and name. Ours: wide enough for both."""
+"""The column where a finding's text starts. Ours: it leaves room for the mark and the name."""
 
 
 def examine(wanted: Wanted) -> Iterator[Finding]:

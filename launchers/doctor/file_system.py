@@ -16,11 +16,12 @@ PIECE = 2**22
 PIECES = 16
 """Blocks to write, 64 MiB in all: more than a cache is likely to hide, or a slow disk's second."""
 PATIENCE = 1.5
-"""Seconds after which a rate is known well enough. Ours: the whole command has ten."""
+"""Time limit in seconds for measuring disk speed. Ours: ``pvvae doctor`` should take ten in all."""
 SLOW = 50 * 2**20
-"""Bytes a second. Ours: a checkpoint of the paper's VAE (15 GiB) then takes five minutes."""
+"""The lowest acceptable disk speed in bytes per second. Ours: a checkpoint of the paper's VAE
+(15 GiB) then takes five minutes."""
 SKEW = 2.0
-"""Seconds. Ours: network file systems keep times to the second, and round."""
+"""The tolerated clock skew in seconds. Ours: network file systems round times to the second."""
 
 
 @register_check("run folder")
@@ -46,7 +47,7 @@ def run_folder(wanted: Wanted) -> Iterator[Finding]:
 
 
 def nearest(path: Path) -> Path:
-    """The folder itself, or the first above it that is there."""
+    """The path itself if it is an existing folder, or else its nearest existing ancestor."""
     return next(each for each in (path, *path.absolute().parents) if each.is_dir())
 
 
@@ -93,7 +94,7 @@ def renames(folder: Path) -> Finding:
 
 
 def clock(folder: Path, now: Callable[[], float] = time.time) -> Finding:
-    """This node's clock against that of the file system, which all nodes see."""
+    """Compare this node's clock with that of the file system, which all nodes share."""
     path = folder / "clock"
     before = now()
     path.write_text("now")
@@ -109,7 +110,7 @@ def clock(folder: Path, now: Callable[[], float] = time.time) -> Finding:
 
 
 def rates(folder: Path) -> Iterator[Finding]:
-    """Bytes a second, written to the disk and read from it again."""
+    """Measure the folder's write and read speeds in bytes per second."""
     path, piece = folder / "rate", os.urandom(PIECE)
     with path.open("wb", buffering=0) as file:
         written, seconds = _timed(lambda: _write(file.fileno(), piece))

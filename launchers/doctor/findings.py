@@ -13,7 +13,7 @@ UNITS = ("B", "KiB", "MiB", "GiB", "TiB")
 
 
 def in_bytes(number: float) -> str:
-    """``3.0 MiB`` for 3145728."""
+    """Format a number of bytes with a binary unit, such as ``3.0 MiB`` for 3145728."""
     for unit in UNITS[:-1]:
         if abs(number) < 1024:
             return f"{number:.0f} B" if unit == "B" else f"{number:.1f} {unit}"
@@ -41,13 +41,13 @@ class Wanted:
     config: "RunConfig | None" = None
     """The stage's config, if one was given."""
     workers: int | None = None
-    """Data workers of each process; None is no config."""
+    """The number of data workers per process; None if no config was given."""
     batch_bytes: int = 0
     """Bytes of the largest batch that a worker hands over."""
     parts: frozenset[str] | None = None
-    """Optional parts that a config needs, such as "compiler" or "flash-attn"; None is no config."""
+    """Optional components needed, such as "compiler" or "flash-attn"; None without a config."""
     weights: tuple[str, ...] | None = None
-    """Names in the catalog of weights that are needed; None is no config."""
+    """The catalog names of the required pretrained weights; None if no config was given."""
     device_bytes: int | None = None
     """Bytes of a GPU that one process needs."""
     host_bytes: int | None = None
@@ -64,12 +64,12 @@ class Wanted:
 
 @dataclass(frozen=True, kw_only=True)
 class Finding:
-    """One line: what was looked at, what was found, whether it is right, what to do."""
+    """The result of a check: its name, the observation, whether it passed, and any advice."""
 
     name: str
     found: str
     right: bool | None = True
-    """None where it cannot be said, or nothing here depends on it."""
+    """Whether the check passed; None if that is unknown, or does not matter on this machine."""
     advice: str = ""
     """What to do; empty where there is nothing to do."""
 

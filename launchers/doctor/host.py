@@ -21,7 +21,7 @@ OWN_GROUP = Path("/proc/self/cgroup")
 
 @register_check("cores")
 def cores(wanted: Wanted) -> Iterator[Finding]:
-    """Cores visible to this process, and what Slurm has given."""
+    """Check that there is a CPU core for every training process and data worker."""
     visible, why = visible_cores()
     processes, workers = processes_here(wanted), workers_of(wanted)
     needed = processes * (1 + workers)
@@ -131,7 +131,7 @@ def shared_memory(wanted: Wanted) -> Iterator[Finding]:
 
 @register_check("limits")
 def limits(wanted: Wanted) -> Iterator[Finding]:
-    """Open files and memory maps of a process."""
+    """Check the per-process limits on open files and memory maps."""
     soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
     endless = soft == resource.RLIM_INFINITY
     enough = endless or soft >= LEAST_FILES
@@ -175,7 +175,7 @@ def memory(wanted: Wanted) -> Iterator[Finding]:
 
 
 def available() -> int | None:
-    """Bytes that new processes can have: the system's, or less where a control group says so."""
+    """The available host memory in bytes, within any cgroup limits; None if it is unknown."""
     try:
         lines = dict(line.split(":", 1) for line in MEMINFO.read_text().splitlines())
         machine = int(lines["MemAvailable"].split()[0]) * 1024

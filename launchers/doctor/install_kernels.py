@@ -65,7 +65,7 @@ def major_named(name: str) -> int:
 
 
 def major_of_cluster() -> int | None:
-    """The major compute capability of Slurm's GPUs, if their names or features all tell one."""
+    """The major compute capability of Slurm's GPUs, if all their names or features agree on it."""
     kinds: list[str] = if_known(gpu_node_kinds, [])
     nodes = [majors_in(kind) for kind in kinds]
     found = {major for majors in nodes for major in majors}

@@ -30,7 +30,7 @@ COMPILERS = ("c++", "g++", "clang++")
 
 @register_check("python")
 def python(wanted: Wanted) -> Iterator[Finding]:
-    """The interpreter, and the compiler and headers that ``engine.compile`` needs."""
+    """Check the Python version, and the compiler and headers that ``engine.compile`` needs."""
     version = platform.python_version()
     needed = ".".join(map(str, OLDEST))
     yield Finding(
@@ -68,7 +68,7 @@ def headers(folder: Path, *, missing: bool | None) -> Finding:
 
 @register_check("versions")
 def versions(wanted: Wanted) -> Iterator[Finding]:
-    """Packages against the bounds of setup.py, and against the lock."""
+    """Check the installed package versions against the bounds in setup.py and the lock files."""
     lock: dict[str, str] = {}
     for path in (ROOT / name for name in LOCKS):
         lock |= read_lock(path.read_text()) if path.is_file() else {}
@@ -80,7 +80,7 @@ def versions(wanted: Wanted) -> Iterator[Finding]:
 def compare(
     required: list[Requirement], lock: Mapping[str, str], *, installed: Mapping[str, str]
 ) -> Iterator[Finding]:
-    """A line for each package that is missing or outside its bounds, one for all that differ.
+    """Report packages that are missing, out of bounds, or not at their locked version.
 
     Args:
         required: packages without which nothing runs, with bounds.
@@ -143,13 +143,13 @@ def unmet(
 
 
 def read_lock(text: str) -> dict[str, str]:
-    """Version by normal name, of lines like ``torch==2.13.0  # note``."""
+    """Parse lock file lines like ``torch==2.13.0  # note`` into versions by normalized name."""
     found = re.findall(r"^([\w.-]+)==([^\s#;]+)", text, flags=re.MULTILINE)
     return {normal(name): version for name, version in found}
 
 
 def normal(name: str) -> str:
-    """A package's name as indices compare it (PEP 503)."""
+    """Normalize a package name, as package indexes do (PEP 503)."""
     return re.sub(r"[-_.]+", "-", name).lower()
 
 

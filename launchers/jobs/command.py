@@ -42,7 +42,7 @@ class StageCommand:
 
     @property
     def overrides(self) -> list[str]:
-        """One ``key.path=value`` word for each change."""
+        """The config overrides as ``key.path=value`` arguments."""
         return [write_override(key, value) for key, value in self.sets.items()]
 
     @property
@@ -67,7 +67,7 @@ class StageCommand:
         return is_done(Path(config.run), program.resolved(config))
 
     def processes_for(self, config: Any) -> int:
-        """Processes on this machine: as many as asked for, or the most that a step has clips for.
+        """The local process count: as requested, or the most that can share a step's clips.
 
         Raises:
             ConfigError: if this machine cannot run that many.
@@ -145,7 +145,7 @@ class ConsoleCommand:
 
     @cached_property
     def arguments(self) -> argparse.Namespace:
-        """Its options as typed values."""
+        """The command's arguments, parsed by argparse."""
         return cli.parse(self.words)
 
     @property
@@ -155,7 +155,7 @@ class ConsoleCommand:
 
     @property
     def kind(self) -> str:
-        """Such as ``report`` or ``data prepare``."""
+        """The name of the subcommand, such as ``report`` or ``data prepare``."""
         return " ".join(self.words[: 2 if self.words[0] == "data" else 1])
 
     def run(self) -> int:
@@ -198,7 +198,7 @@ def read_command(words: Sequence[str]) -> Command:
 def shared_stage(
     stage: str, run: Path, sets: Mapping[str, Any], *, processes: int | None
 ) -> StageCommand:
-    """A stage from its config under configs/shared, in the run folder ``run``."""
+    """The command that runs a stage from its config in configs/shared, in the folder ``run``."""
     return StageCommand(
         config=SHIPPED_CONFIGS / "shared" / f"{stage}.yaml",
         sets={"run": str(run), **sets},

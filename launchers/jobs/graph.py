@@ -51,7 +51,7 @@ class Job:
     advice: str = ""
     """For an outdated run, a sentence on how to keep what it has learned."""
     changes: bool = False
-    """Whether running it outdates what was made from its folder."""
+    """Whether running this job makes the results that depend on its output outdated."""
     earlier: Path | None = None
     """The replaced run that is moved back into its folder before any job starts."""
     trunk_step: int | None = None
@@ -70,12 +70,12 @@ class Job:
 
     @property
     def done(self) -> bool:
-        """Whether it will not run."""
+        """Whether the job can be skipped, because it is finished, kept or restored."""
         return self.state in ("finished", "kept", "restored")
 
     @cached_property
     def interface(self) -> Interface:
-        """What its stage declares."""
+        """The declared inputs, output and hardware of the job's stage."""
         return interface_of(self.plain)
 
     @property
@@ -112,7 +112,7 @@ class Job:
 
 @dataclass(frozen=True, kw_only=True)
 class Graph(ABC):
-    """Jobs, and what they have in common."""
+    """The jobs of a pipeline, table or study, with their dependencies and shared settings."""
 
     path: Path
     """The file that describes them."""
@@ -184,7 +184,7 @@ def writers_among(job: Job, folders: Mapping[Path, Sequence[int]]) -> list[tuple
 
 
 def stage_job(command: StageCommand) -> Job:
-    """The job of a stage."""
+    """Build the job for a stage's command. A config error is recorded in its ``problem``."""
     try:
         config = command.load()
     except ConfigError as error:
@@ -196,7 +196,7 @@ def stage_job(command: StageCommand) -> Job:
 
 
 def command_job(command: ConsoleCommand) -> Job:
-    """The job of any other command."""
+    """Build the job for a ``pvvae`` command other than ``train``."""
     from launchers.jobs.preparation import preparation_of  # imports torch
 
     found, out = preparation_of(command), vars(command.arguments).get("out")

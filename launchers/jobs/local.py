@@ -31,7 +31,7 @@ time that a step may take, because processes keep running after their connection
 
 
 def check_hostfile(hostfile: Path) -> None:
-    """Refuse what DeepSpeed would not read.
+    """Check that the hostfile exists and is in DeepSpeed's format.
 
     Raises:
         ConfigError: naming the first line at fault.

@@ -26,7 +26,7 @@ from pvvae.workflows.prepare.settings import PackSettings
 from pvvae.workflows.prepare.sources import FoundSources
 
 SAMPLE = 32
-"""Sources whose headers are read. Ours: a second or two, however many there are."""
+"""The number of sources sampled for their headers. Ours: a second or two for any data set."""
 ENCODING = 4.0
 """How much slower packing is if it encodes video. Measured on H.264 of 1280 x 720."""
 BALLS_AN_HOUR, BALL_BYTES = 50_000_000, 200
@@ -58,7 +58,7 @@ class Preparation:
 
 
 def preparation_of(command: ConsoleCommand) -> Preparation | None:
-    """Look at the sources and the output of a command that packs; None for any other."""
+    """Estimate the remaining work of a data preparation command; None for any other command."""
     if command.kind == "data shapes" and command.arguments.balls:
         return _of_balls(command.arguments)
     if not command.packs:
@@ -120,7 +120,7 @@ def _surveyed(arguments: argparse.Namespace, found: Preparation) -> Preparation:
 def _expected(
     headers: Sequence[Header], settings: PackSettings, *, scale: float
 ) -> StoredClips | None:
-    """The typical clip of all sources, which are ``scale`` times as many as ``headers``."""
+    """Estimate the size and number of all clips from a sample of 1 / ``scale`` of the sources."""
     usable = sorted((one for one in headers if one.clips and min(one.size)), key=lambda h: h.size)
     if not usable:
         return None
@@ -159,7 +159,7 @@ def _compared(
     arguments: argparse.Namespace,
     sides: Sequence[Path],
 ) -> Preparation:
-    """Find the state of a begun folder. It is ``continues`` if only packing itself can tell."""
+    """Find the state of an existing output folder; ``continues`` if only packing can tell."""
     found = replace(found, state="continues")
     lacks_side = (
         len(sides) == 1 and sides != [found.out] and len(listed.sources) > len(folder.names)

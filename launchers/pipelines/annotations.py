@@ -15,7 +15,7 @@ SKIP_VARIABLE = "prepare.skip_unreadable"
 
 
 def take_skip_unreadable(words: Sequence[str]) -> tuple[list[str], bool]:
-    """The other ``name=value`` words, and the variable's value.
+    """Remove ``prepare.skip_unreadable=`` from the arguments; return the rest and its value.
 
     Raises:
         ConfigError: if that is neither true nor false.
@@ -40,7 +40,7 @@ def skipping_unreadable(command: Command) -> Command:
 
 
 SHOWN = 3
-"""Files that are named; the others are counted."""
+"""The number of faulty annotation files listed by name. The rest are only counted."""
 
 
 def check_annotations(command: ConsoleCommand, *, is_done: bool) -> tuple[str, list[str]]:

@@ -52,7 +52,7 @@ STEP_NEUTRAL_KEYS = (
 
 @dataclass(frozen=True, kw_only=True)
 class Place:
-    """The machines of a pipeline."""
+    """The hardware that a pipeline's costs are estimated for: this machine or a Slurm cluster."""
 
     device: Device | None
     """The kind of GPU; None is CPUs."""
@@ -67,7 +67,7 @@ class Place:
 
 @dataclass(frozen=True, kw_only=True)
 class JobCost:
-    """The machines of a job, and what it takes there."""
+    """A job's nodes, processes and GPUs, with its estimated time, memory and disk space."""
 
     job: Job
     nodes: int = 1
@@ -146,7 +146,7 @@ def job_costs(graph: Graph, place: Place) -> list[JobCost]:
 
 
 def _with_tuning(costs: list[JobCost]) -> Iterator[JobCost]:
-    """The first job that needs a choice of options pays for the search."""
+    """Add the time of each tuning search to the cost of the first job that needs its result."""
     searched = set()
     for one in costs:
         name, hours = pending_search(one.job.config), one.cost.hours

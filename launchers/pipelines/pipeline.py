@@ -78,7 +78,7 @@ CONTROLLED = ("reconstruction_scores", "generation_scores")
 
 @dataclass(frozen=True, kw_only=True)
 class Adapted:
-    """The paper's pipeline as the user asked for it."""
+    """The paper's pipeline after the user's variables and overrides have been applied."""
 
     commands: list[Command]
     folder: Path
@@ -156,7 +156,7 @@ def moved(text: str, old: Path, new: Path) -> str:
 
 
 def _with_controls(stage: Stage, size: Size) -> Stage:
-    """Turn an evaluation's controls on, unless its line, its file or the size has chosen."""
+    """Enable an evaluation's step-0 controls, unless its config or size sets ``controls``."""
     is_chosen = "controls" in stage.plain or size.keys(None).keys() & {
         "controls", f"{stage.kind}.controls",
     }  # fmt: skip
@@ -225,7 +225,7 @@ class Pipeline(Graph):
 
     commands: list[Command]
     result: str
-    """What to look at in the end."""
+    """The path of the pipeline's main output, such as its report page."""
     without_box: str | None = None
     """Fallback pipeline if the bundled weights are missing; None if this one needs none."""
     variables: Mapping[str, str] = field(default_factory=dict)
@@ -241,7 +241,7 @@ class Pipeline(Graph):
 
     @cached_property
     def jobs(self) -> list[Job]:
-        """One for each command."""
+        """One job for each command, with its current state."""
         jobs = jobs_of(self.commands)
         return with_states(jobs, accept=self.accept, retrain=self.retrain, have_run=self.have_run)
 
@@ -381,7 +381,7 @@ class InOrder(Runner[int]):
             Journal(log.parent).add(attempt)
 
     def end(self, number: int, result: int) -> int:
-        """Stop at a failure."""
+        """Record a job's exit status and return it, so that a failure stops the pipeline."""
         self.order.end(number, failed=bool(result))
         job, page = self.jobs[number], Path(self._pipeline.result)
         if result and job.plain and page.is_relative_to(job.name) and page.is_file():
@@ -411,7 +411,7 @@ def _exported(variables: Mapping[str, str]) -> Iterator[None]:
 
 
 def read_pipeline(path: Path, overrides: Sequence[str] = (), *, on_slurm: bool = False) -> Pipeline:
-    """A pipeline's file.
+    """Read a pipeline from its YAML file, and apply the command-line overrides.
 
     Args:
         path: the pipeline's YAML.

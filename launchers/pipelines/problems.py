@@ -115,11 +115,11 @@ def has_locks(folder: Path) -> bool:
 # --- Too few CPUs to decode clips as fast as the GPUs take them
 
 LEAST_LOST_HOURS = 0.1
-"""GPU-hours of waiting below which nothing is said. Ours: tests and rehearsals lose less."""
+"""The least GPU-hours of waiting for data that get a warning. Ours: trial runs lose less."""
 
 
 def starving_warning(jobs: Sequence[JobCost], place: Place) -> str:
-    """One line with the words to add to the command; nothing if all GPUs are fed."""
+    """A warning with a suggested fix if GPUs would wait for the data loader; otherwise empty."""
     starved = [one for one in jobs if one.waiting > TOLERATED]
     lost = sum(one.gpus * (one.cost.hours or 0.0) * one.waiting for one in starved)
     if lost < LEAST_LOST_HOURS:
@@ -192,7 +192,7 @@ Missing = dict[tuple[str, bool], list[str]]
 
 @dataclass(frozen=True)
 class Problem:
-    """One line about what is wrong."""
+    """A one-line error or warning from the checks that run before a job graph starts."""
 
     text: str
     is_certain: bool = True
@@ -389,7 +389,7 @@ def _written(placed: JobCost) -> int:
 
 
 def memory_problems(job: JobCost, place: Place) -> Iterator[Problem]:
-    """Where a job needs more memory than its GPUs or this machine have."""
+    """Report a problem if a job needs more GPU memory or host memory than is available."""
     name, needed, device = job.job.name, job.cost.memory, place.device
     if needed is None:
         return

@@ -290,7 +290,7 @@ def _propagate(own: Sequence[Job], *, restore: bool) -> tuple[list[Job], dict[in
 
 
 def _restored(job: Job, before: Sequence[Job]) -> Job:
-    """A new or outdated job with the replaced run that it can take back, if there is one."""
+    """Mark a new or outdated job to be restored from a matching run in ``.replaced``, if any."""
     if not job.plain or not (job.state in ("new", "outdated") or job.branches):
         return job
     writers = (before[number] for _, number in _deciding_inputs(job, before))

@@ -21,7 +21,7 @@ TOY = "toy:"
 LABEL = "balls"
 """The last word in the folder names of runs on the balls."""
 CLIPS = 32_768
-"""Training clips. Ours: the bundled generator does not memorise that many."""
+"""The default number of training clips. Ours: the bundled generator does not memorise so many."""
 HELD_OUT = 2_048
 """Held-out clips, which are as many as the paper evaluates."""
 SAMPLES = 128
@@ -74,7 +74,7 @@ def with_scores(stage: Stage, folder: str, *, stated: Mapping[str, Any]) -> Stag
 
 
 def check_lawful(stages: Sequence[Stage]) -> None:
-    """Refuse keys under which the clips would no longer obey the laws that they are scored by."""
+    """Reject crops, camera motion and frame rates that would alter the balls' scored physics."""
     for stage in stages:
         for key, value in dotted(stage.plain).items():
             if key in LAWFUL and value not in (None, LAWFUL[key]):

@@ -45,7 +45,7 @@ def read_resolution(text: str) -> Resolution:
 
 
 def with_resolution(stage: Stage, resolution: Resolution) -> Stage:
-    """The stage with all its clips at one resolution. A micro-batch keeps about its pixels."""
+    """Set all of a stage's clips to one resolution, keeping the pixels per micro-batch similar."""
     height, width = resolution
     by_length: dict[int, dict[str, Any]] = {}
     for one in sorted(buckets(stage), key=lambda b: abs(b["height"] * b["width"] - height * width)):
@@ -64,7 +64,7 @@ def with_resolution(stage: Stage, resolution: Resolution) -> Stage:
 
 
 def untrained_size(stages: Sequence[Stage], keys: Mapping[str, Any]) -> Iterator[str]:
-    """A line if ``height=`` or ``width=`` has asked for clips that the VAE is not trained on."""
+    """Yield a warning if ``height=`` or ``width=`` gives a size that the VAE is not trained on."""
     if "height" not in keys and "width" not in keys:
         return
     used = {size for stage in stages if (size := clip_resolutions(stage).get(""))}
@@ -76,12 +76,15 @@ def untrained_size(stages: Sequence[Stage], keys: Mapping[str, Any]) -> Iterator
 
 
 def as_variable(resolution: Resolution) -> str:
-    """As a user types it, as in ``resolution=144x256``."""
+    """Format a resolution as a command-line variable, such as ``resolution=144x256``."""
     return f"{RESOLUTION}={resolution[0]}x{resolution[1]}"
 
 
 def largest_filled(sizes: NDArray[np.int64], wanted: Resolution, *, cell: int) -> Resolution | None:
-    """A resolution in whole cells that the videos fill: ``wanted`` turned, or else scaled down."""
+    """Find a resolution that enough videos can be cropped to, or None.
+
+    Tries ``wanted`` with height and width swapped, then scaled down to multiples of ``cell``.
+    """
     if fills(sizes, turned := (wanted[1], wanted[0])):
         return turned
     for longer in range(max(wanted), 0, -1):
@@ -167,7 +170,7 @@ class Reading:
 
     @property
     def rate(self) -> str:
-        """The rate in words."""
+        """The frame rate setting as text, such as ``fps=10`` or ``frame_stride=2``."""
         return f"fps={self.fps:g}" if self.fps else f"frame_stride={self.stride}"
 
 
@@ -189,7 +192,7 @@ def shared_values(*layers: Mapping[str, Any]) -> dict[str, Any]:
 
 
 def with_shared(stage: Stage, values: Mapping[str, Any], *, stated: Collection[str]) -> Stage:
-    """The stage with the shared ``values`` under its own keys, except those ``stated`` for it."""
+    """Apply the shared clip length and frame rate to a stage, except for its ``stated`` keys."""
     sets = {
         key: value for key, value in _under_own_keys(stage, values).items() if key not in stated
     }
@@ -223,7 +226,7 @@ def video_readings(stages: Sequence[Stage]) -> dict[str, Reading]:
 
 
 def disagreement(stages: Sequence[Stage]) -> Iterator[str]:
-    """A line if the stages read clips at different rates."""
+    """Yield a warning if the stages read clips at different frame rates."""
     names: dict[str, list[str]] = {}
     for name, reading in video_readings(stages).items():
         names.setdefault(reading.rate, []).append(name)

@@ -46,12 +46,12 @@ class Stage:
 
     @cached_property
     def interface(self) -> Interface:
-        """What its stage declares."""
+        """The stage's declared inputs, output and hardware."""
         return program.interface(self.plain, self.config)
 
     @property
     def output(self) -> Output:
-        """What its run folder holds."""
+        """The kind of output that the stage writes, such as ``latents`` or ``denoiser``."""
         return self.interface.output
 
     @property
@@ -62,7 +62,7 @@ class Stage:
 
     @property
     def names(self) -> set[str]:
-        """What ``NAME.key=value`` may call it: its stage, its run folder or its label."""
+        """The names that select it in ``NAME.key=value``: its stage, run folder and label."""
         run = Path(str(self.plain.get("run", ""))).name
         return {self.kind, self.interface.short_name, run, self.label} - {""}
 
@@ -83,7 +83,7 @@ class Stage:
 def with_keys(
     stages: Sequence[Stage], keys: Mapping[str, Any], *, variables: Sequence[str] = ()
 ) -> list[Stage]:
-    """Give every key to the stages that it reaches; see :func:`keys_for`.
+    """Apply each override to the stages that have its key; see :func:`keys_for`.
 
     Args:
         stages: the stages that the keys may reach.

@@ -34,13 +34,13 @@ def read_latent(text: object) -> "LatentFacts":
 
 
 def latent_label(text: object) -> str:
-    """What folders and messages call the latent; errors are those of :func:`read_latent`."""
+    """Normalize a latent's notation, as in ``t4s8c16``. Raises like :func:`read_latent`."""
     channels, (time, space) = read_latent(text)
     return f"t{time}s{space}c{channels}"
 
 
 def with_latent(stage: Stage, *, typed: Collection[str]) -> Stage:
-    """A VAE's stage with the backbone's keys for its ``latent``, except those that are ``typed``.
+    """Configure a VAE stage's backbone for its ``latent``, keeping keys that the user ``typed``.
 
     Raises:
         ConfigError: if the backbone cannot have that latent.
@@ -66,7 +66,7 @@ def with_latent(stage: Stage, *, typed: Collection[str]) -> Stage:
 
 
 def check_latents(stages: Sequence[Stage]) -> None:
-    """Check that the stages with a ``latent`` make it, and read clips that its stride divides.
+    """Check that backbones produce the requested ``latent``, and that clips fit its stride.
 
     Raises:
         ConfigError: naming the stage and the key.
@@ -83,7 +83,7 @@ def check_latents(stages: Sequence[Stage]) -> None:
 
 
 def _backbone(stages: Sequence[Stage], latent: str) -> "Backbone":
-    """One of the stages' backbones, without weights, once all are known to make ``latent``."""
+    """Check that all backbones produce ``latent``, and return the last on the meta device."""
     import torch
 
     configs = []
@@ -102,7 +102,7 @@ def _backbone(stages: Sequence[Stage], latent: str) -> "Backbone":
 
 
 def _clip_shapes(stage: Stage) -> Iterator[tuple[str, Any]]:
-    """The shapes of the clips that the stage gives to the VAE, each after the path of its key."""
+    """Yield the config path and the shape of each kind of clip that the stage gives to the VAE."""
     config = stage.load()
     if "backbone" in stage.plain and hasattr(config, "held_out"):
         yield from ((f".data.buckets[{i}]", one) for i, one in enumerate(config.data.buckets))

@@ -25,7 +25,7 @@ def chosen_optimizer(variables: Mapping[str, str]) -> str | None:
 def rates_of_another(
     variables: Mapping[str, str], size: Size, keys: Mapping[str, Any]
 ) -> list[str]:
-    """A line if AdamW would get the learning rates that the size has for another optimizer."""
+    """A warning if AdamW would use learning rates that the size chose for another optimizer."""
     own = size.keys(None).get("optimizer.name", PAPERS)
     asked = keys.get("optimizer.name", variables.get("optimizer"))
     if asked != PAPERS or own == PAPERS or any(key.endswith("optimizer.lr") for key in keys):
@@ -37,7 +37,7 @@ def rates_of_another(
 
 
 def with_optimizer(stage: Stage, name: str, size: Size, keys: Mapping[str, Any]) -> Stage:
-    """A training stage with that optimizer, at the rate of its rule if one applies.
+    """Switch a stage to the named optimizer, with ``lr: auto`` if that can follow the width.
 
     If the stage's ``keys`` name an optimizer, they decide whether it changes, and not the size.
 

@@ -27,13 +27,13 @@ JUDGED: Mapping[str, Output] = {
     "latte": "denoiser",
     "samples": "samples",
 }
-"""The last stage's keys, and the outputs that they name."""
+"""The config keys of ``evaluate_overfit``, each with the kind of run that it points to."""
 RATES = ("fps", "frame_stride", "data.fps", "data.frame_stride")
 """Keys that only the first stage takes, since it stores the clips at their final rate."""
 
 
 def for_optimizer(variables: Mapping[str, str], keys: Mapping[str, Any]) -> dict[str, str]:
-    """The variables, with AdamW's own rates, steps and folder if the test is to use AdamW."""
+    """Replace ``size=overfit`` with its AdamW variant if the user has chosen AdamW."""
     name = keys.get("optimizer.name", variables.get("optimizer"))
     if (variables.get("size"), name) == ("overfit", PAPERS):
         return {**variables, "size": str(SHIPPED_CONFIGS / "sizes" / f"overfit_{PAPERS}.yaml")}
@@ -48,7 +48,7 @@ def overfit_recipe(
     folder: Path,
     has_gpus: bool,
 ) -> Recipe:
-    """As ``apply_recipe``, with one more stage at each end, whose runs are in ``folder``.
+    """Like ``apply_recipe``, adding stages in ``folder`` that pick clips and score the result.
 
     Raises:
         ConfigError: for a wrong variable, key or value, or one that the test has no use for.

@@ -21,14 +21,14 @@ from stages import extract_latents
 DENOISER_PASSES = 300
 """Passes above which a denoiser is likely to memorise. Ours: the paper's makes about 120."""
 VAE_PASSES = 1000
-"""The same for a VAE, which sees another crop and start each time. Ours."""
+"""Passes above which a VAE is likely to memorise. Ours: each pass has a new crop and start."""
 DRAWN_STEPS = 10_000
 """The number of steps whose buckets are simulated. Longer runs are extrapolated."""
 
 
 @dataclass(frozen=True, kw_only=True)
 class DataUse:
-    """What a stage reads of its training data."""
+    """The size of a stage's training set, and the number of samples that it draws from it."""
 
     clips: int
     """The number of distinct clips or frames. Crops and mirror images do not count again."""
@@ -85,7 +85,7 @@ def memorising_warning(uses: Mapping[str, DataUse | None]) -> str:
 
 
 def encoded_clips(config: extract_latents.Config, folder: str, earlier: Mapping[Path, Any]) -> int:
-    """The different clips of a folder that become latents; 0 if that is not known."""
+    """The number of distinct clips in a folder that are encoded to latents; 0 if unknown."""
     clips = _clips(folder, config.frames, config, earlier, windows=config.windows)
     return min(clips, config.num or clips)
 

@@ -135,7 +135,7 @@ CHOICES = (
 
 
 class Packed(NamedTuple):
-    """A source that has given clips."""
+    """The content key, class label and split of a source video that has been packed."""
 
     content: str
     label: str | None

@@ -509,7 +509,7 @@ class RecipeRequest:
 
     @classmethod
     def read(cls, words: Sequence[str], *, also: Sequence[str] = ()) -> "RecipeRequest":
-        """Sort ``name=value`` words; ``also`` names further variables."""
+        """Split ``name=value`` arguments into variables and keys; ``also`` adds variable names."""
         pairs = [word.partition("=") for word in words]
         variables = {
             name: os.path.expanduser(value)

@@ -20,17 +20,17 @@ MOST_GPUS = "most_gpus"
 
 @dataclass(frozen=True, kw_only=True)
 class SizeChanges:
-    """Keys that replace those of a size."""
+    """Overrides that are applied on top of a size preset."""
 
     networks: dict[str, dict[str, Any]] = field(default_factory=dict)
-    """By the name of a backbone, keys that apply only with it."""
+    """Overrides that apply to only one backbone, by the backbone's name."""
     set: dict[str, Any] = field(default_factory=dict)
     """Keys for every stage that has them, or under a stage's name for that stage."""
 
 
 @dataclass(frozen=True, kw_only=True)
 class Size:
-    """Keys of a size's file."""
+    """A size preset from configs/sizes: its hardware, data storage and config overrides."""
 
     gpu: str
     """The GPU that it is made for, as ``pvvae plan --device`` names it; or ``cpu``."""
@@ -52,7 +52,7 @@ class Size:
     without_gpus: dict[str, Any] = field(default_factory=dict)
     """Keys that an overfitting test changes when it runs on CPUs."""
     networks: dict[str, dict[str, Any]] = field(default_factory=dict)
-    """By the name of a backbone, keys that apply only with it."""
+    """Overrides that apply to only one backbone, by the backbone's name."""
     set: dict[str, Any] = field(default_factory=dict)
     """Keys for every stage that has them, or under a stage's name for that stage."""
     balls: SizeChanges | None = None

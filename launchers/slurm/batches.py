@@ -44,7 +44,7 @@ ALWAYS = ("--requeue", "--open-mode=append", "--kill-on-invalid-dep=yes", "--exp
 makes the node start a login shell first, and hold the job if that is slow or fails."""
 ANY_GPU = {"gpus-per-node": 1}
 MOST_PARTS = 64
-"""Tasks of a preparation's array. Ours: 512 cores, and far below Slurm's limit on an array."""
+"""Maximum tasks in a data preparation array. Ours: 512 cores, far below Slurm's array limit."""
 GUARD_HOURS = 0.5
 AT_ONCE = 8
 """Tasks of an array that run at the same time. Ours: one for each GPU of a node."""
@@ -58,7 +58,7 @@ class Batch:
 
     name: str
     records: Sequence[Record] = ()
-    """One for each job; none if all are finished."""
+    """A submission record for each unfinished job."""
     after: Sequence[str] = ()
     """Names of the batches that it waits for."""
     slurm: Mapping[str, Any] | None = None
@@ -224,7 +224,7 @@ def _record(job: Job, graph: Graph, index: int) -> Record:
 
 
 def submit(batches: Sequence[Batch], graph: Graph, *, site: Site | None = None) -> None:
-    """Submit what is neither finished nor queued, and a guard for all that is left.
+    """Submit the jobs that are not finished or queued, and a guard job to resubmit killed ones.
 
     Raises:
         ConfigError: if there is no sbatch, or it refuses a job.
@@ -282,7 +282,7 @@ def _line(record: Record, waits: Sequence[str]) -> str:
 
 
 def sbatch(name: str, log: Path, *, resources: Sequence[str]) -> list[str]:
-    """A call of sbatch, up to its dependencies. Later options override earlier ones."""
+    """The start of an sbatch command, without dependencies or script. Later options win."""
     named = [f"--job-name={name}", f"--output={_pattern(log)}"]
     return ["sbatch", "--parsable", *ALWAYS, *named, *resources]
 
@@ -329,7 +329,7 @@ def job_variables(slurm: Mapping[str, Any]) -> dict[str, str]:
 
 
 def parts_of(found: Preparation, own: Mapping[str, Any]) -> int:
-    """Tasks of a preparation's array: enough that each takes about an hour; 0 is no array."""
+    """The number of array tasks to split a preparation into, about an hour each; 0 for no array."""
     if not found.divisible or (found.sources < 2 and not found.problem):
         return 0
     hours = (found.core_hours or 0.0) / resources.cores_of(own)

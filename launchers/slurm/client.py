@@ -16,7 +16,7 @@ from typing import NamedTuple, TypeVar
 from pvvae.errors import ConfigError
 
 PATIENCE = 10.0
-"""Seconds that Slurm has for an answer about the cluster's rules, without which jobs still run."""
+"""Timeout in seconds for queries about the cluster's rules. Jobs still run without an answer."""
 TIMEOUT = 60.0  # seconds; ours: a controller that does not answer by then is taken for absent
 TRIES = 20
 """How often a job asks a controller that does not answer. Ours: with the pauses, this takes longer
@@ -36,7 +36,7 @@ class Node:
     name: str
     cpus: int
     memory: int
-    """In MiB."""
+    """The node's memory in MiB."""
     gpus: int
     gres: str = ""
     """Its generic resources, which may name the kind of its GPUs."""
@@ -113,7 +113,7 @@ def _rows(columns: int, *command: str, timeout: float = TIMEOUT) -> list[list[st
 
 
 def configuration(*, timeout: float = PATIENCE) -> tuple[str, str]:
-    """The texts for :func:`settings_in` and :func:`partitions_in`, with the hidden partitions."""
+    """The output of ``scontrol show`` for the config and for all partitions, even hidden ones."""
     return (
         told(["scontrol", "show", "config"], timeout=timeout),
         told(["scontrol", "--all", "--oneliner", "show", "partition"], timeout=timeout),
@@ -177,7 +177,7 @@ def accounting(table: str, columns: Sequence[str], *conditions: str) -> list[Fie
 
 
 def listed(form: str, *options: str) -> list[list[str]]:
-    """The fields ``form`` of this user's jobs in all partitions."""
+    """List this user's jobs in all partitions, with the columns of the squeue format ``form``."""
     command = ["squeue", "--me", "--all", *options, "--noheader", f"--format={form}"]
     return _rows(form.count("|") + 1, *command)
 
@@ -258,7 +258,7 @@ def _default_memory(partition: Fields, settings: Fields) -> str:
 
 
 def fields_in(text: str) -> Fields:
-    """The words ``Name=value`` of a text. Of two with one name, the first counts."""
+    """Parse the ``Name=value`` fields of a text. If a name repeats, its first value is used."""
     return dict(reversed(re.findall(r"(?<!\S)(\w+)=(\S*)", text)))
 
 
@@ -295,7 +295,7 @@ def gpus_in(gres: str) -> int:
 
 
 def minutes_of(time: object) -> float | None:
-    """A time limit in one of sbatch's forms; None for anything else."""
+    """Convert a time limit in any of sbatch's formats to minutes; None for any other value."""
     if not isinstance(time, str) or not re.fullmatch(r"(\d+-)?\d+(:\d+){0,2}", time):
         return None
     days, _, clock = time.rpartition("-")

@@ -306,7 +306,7 @@ def check_nodes(config: object, slurm: Mapping[str, Any], processes: int | None)
     Args:
         config: the stage's config.
         slurm: options of sbatch; ``nodes`` may be a range.
-        processes: on each node; None is one for each GPU that is asked for.
+        processes: the number of processes per node; None is one for each GPU that is asked for.
 
     Raises:
         ConfigError: naming ``slurm.nodes``.
@@ -330,7 +330,7 @@ def node_counts(slurm: Mapping[str, Any]) -> range:
 
 
 def most_processes(config: object, *, each: int, nodes: Sequence[int]) -> int | None:
-    """The most processes on a node, up to ``each``, that a step has clips for on all ``nodes``."""
+    """The most processes per node, up to ``each``, that can share a step at every node count."""
     if not isinstance(config, VAETrainingConfig | DenoiserTrainingConfig):
         return each
     for processes in range(each, 0, -1):
@@ -349,7 +349,7 @@ def cores_option(
     Args:
         plains: configs, of which the one with most workers counts.
         slurm: options of sbatch; where they name cores, nothing is added.
-        processes: on each node; None is one for each GPU that is asked for.
+        processes: the number of processes per node; None is one for each GPU that is asked for.
     """
     if {"cpus-per-task", "cpus-per-gpu", "tres-per-task"} & slurm.keys():
         return []
@@ -375,7 +375,7 @@ ON_NODE = "SLURM_GPUS_ON_NODE"
 
 
 def processes_per_node() -> int:
-    """As many as were planned, or else one for each GPU; never more than there are GPUs."""
+    """The number of processes per node: as planned or one per GPU, but no more than the GPUs."""
     planned, given = os.environ.get(PROCESSES, ""), os.environ.get(ON_NODE, "")
     if planned and not (planned.isdecimal() and int(planned)):
         raise ConfigError(f"{PROCESSES}: must be a positive number, got {planned!r}")

@@ -40,7 +40,7 @@ class Queued:
 
 
 def need_sbatch() -> None:
-    """Refuse to submit where nothing can be submitted.
+    """Check that sbatch is available on this machine.
 
     Raises:
         ConfigError: if there is no sbatch.

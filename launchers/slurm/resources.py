@@ -98,7 +98,7 @@ def for_stage(
     Args:
         slurm: the options of the pipeline or study.
         plain: the stage's resolved config.
-        processes: on each node, if the command names a number.
+        processes: the number of processes per node, if the command names a number.
         hours: the stage's expected time. It gets twice as long and one hour more, and
             queues itself again if that is too little.
     """
@@ -139,7 +139,7 @@ def most_gpus(slurm: Options) -> Mapping[str, int]:
 
 
 def _at_most(slurm: Options, *, gpus: int) -> dict[str, Any]:
-    """Whole nodes with at most ``gpus`` in all, or a part of one node."""
+    """Limit the sbatch options to ``gpus`` GPUs in total, on whole nodes or a part of one node."""
     each = gpus_per_node(slurm)
     nodes = gpus // each
     if nodes >= fewest_nodes(slurm):
@@ -149,7 +149,7 @@ def _at_most(slurm: Options, *, gpus: int) -> dict[str, Any]:
 
 
 def for_command(slurm: Options, command: ConsoleCommand) -> dict[str, Any]:
-    """The options of a command that is no stage."""
+    """The sbatch options for a ``pvvae`` command other than ``train``."""
     kind = command.kind
     if kind in SHORT_COMMANDS or (kind == "study" and command.arguments.report):
         return for_cpus(slurm, hours=SHORT_HOURS)
@@ -193,12 +193,12 @@ def limited(slurm: Options, hours: float) -> dict[str, Any]:
 
 
 def _one_node(slurm: Options, *, gpus: int | None) -> dict[str, Any]:
-    """One of the nodes, with at most ``gpus`` of its GPUs and their share of its cores."""
+    """The sbatch options for one node, with at most ``gpus`` GPUs and their share of the cores."""
     return _on_each_node(slurm, gpus=gpus, nodes=1) | {"nodes": 1}
 
 
 def _on_each_node(slurm: Options, *, gpus: int | None, nodes: int) -> dict[str, Any]:
-    """At most ``gpus`` GPUs on each of ``nodes`` nodes, with their share of the cores."""
+    """The sbatch options limited to ``gpus`` GPUs per node, with their share of the cores."""
     each = gpus_per_node(slurm)
     # With --exclusive, the job has the whole node anyway.
     kept = each if gpus is None or slurm.get("exclusive") else min(gpus, each)
@@ -246,7 +246,7 @@ def _as_gres(slurm: Options, name: str) -> str:
 
 
 def _with_gpus(request: object, gpus: int) -> int | str:
-    """``8``, ``h100:8`` or ``gpu:h100:8`` with another number; other resources keep theirs."""
+    """Replace the GPU count in ``8``, ``h100:8`` or ``gpu:h100:8``, keeping other resources."""
     if isinstance(request, int):
         return gpus
     parts = str(request).split(",")
@@ -291,7 +291,7 @@ def with_memory(
     Args:
         slurm: the options of a training job.
         own: the options of this job.
-        processes: on each node, if the job names a number.
+        processes: the number of processes per node, if the job names a number.
         offloaded: bytes that each process moves from its GPU to the host.
     """
     stated = own.get("mem")
@@ -329,7 +329,7 @@ class NodeCpus:
     """The CPUs of a node, which limit how fast clips are decoded."""
 
     count: int | None = None
-    """None if it is not known."""
+    """The number of CPUs; None if it is unknown."""
     hyperthreads: bool = False
 
 

@@ -39,7 +39,7 @@ class Admission:
     """The accounts, or the QOS, whose jobs a partition starts. It may queue those of others."""
 
     allowed: frozenset[str] | None = None
-    """None is all that are not denied."""
+    """The allowed names; None allows every name that is not denied."""
     denied: frozenset[str] = frozenset()
 
     def admits(self, *names: str) -> bool:
@@ -56,11 +56,11 @@ class Partition:
     name: str
     is_default: bool = False
     nodes: tuple[Node, ...] = ()
-    """Empty if the cluster keeps them private."""
+    """The partition's nodes; empty if the cluster keeps them private."""
     most_minutes: float | None = None
     most_nodes: int | None = None
     most_cpus: int | None = None
-    """On each node."""
+    """The maximum number of CPUs that may be used on each node."""
     whole_nodes: bool = False
     """Whether every job gets whole nodes, whatever it asks for."""
     submit_hosts: str = ANYWHERE
@@ -73,7 +73,7 @@ class Partition:
 
     @property
     def gpus(self) -> int:
-        """The most that one of its nodes has."""
+        """The largest number of GPUs on any of the partition's nodes."""
         return max((node.gpus for node in self.nodes), default=0)
 
 
@@ -87,13 +87,13 @@ class Cap:
     """As Slurm names it: ``node``, ``cpu``, ``mem`` in MiB, ``gres/gpu`` or ``gres/gpu:TYPE``."""
     most: int
     owner: str
-    """Such as ``QOS normal``."""
+    """The QOS or account that sets the limit, such as ``QOS normal``."""
 
     def __str__(self) -> str:
         return f"{self.owner} allows {self.in_words(self.most)} {SCOPES[self.scope]}"
 
     def in_words(self, amount: int) -> str:
-        """An amount of its resource."""
+        """Format an amount of the limited resource, such as ``8 GPUs``."""
         if self.resource == "mem":
             return f"{amount / 1024:g} GiB of memory"
         gpu = f"{self.resource.partition(':')[2]} GPU".strip()
@@ -122,7 +122,7 @@ class Limits:
     """Whether these limits of a job's QOS come before those of the partition's QOS."""
 
     def before(self, other: "Limits") -> "Limits":
-        """These limits, and those of ``other`` where these set none. Slurm combines them so."""
+        """Merge two sets of limits as Slurm does: ``other`` applies only where these are unset."""
         own = {(cap.scope, cap.resource) for cap in self.caps}
         return Limits(
             minutes=self.minutes or other.minutes,
@@ -184,7 +184,7 @@ class Site:
         return [one for one in self.associations if one.account == account]
 
     def _association(self, partition: Partition, options: Mapping[str, Any]) -> Association:
-        """What a job with these options runs under. Unknown names are empty."""
+        """The account, QOS and limits of a job with these options. Unknown names are empty."""
         own = {one.partition: one for one in self.associations_for(options)}
         account = _option(options, "account").lower() or self.default_account
         unknown = Association(account=account, partition="", qos="", limits=Limits())

@@ -30,7 +30,7 @@ from pvvae.config.overrides import write_override
 from pvvae.errors import ConfigError
 
 WAIT = 10
-"""Seconds that the question about the driver may wait for a free GPU."""
+"""Seconds that the job which reads the driver version may wait for a free GPU."""
 PLACEMENT = ("partition", "account", "qos", "constraint", "reservation", "nodelist", "exclude")
 """Options of sbatch that srun takes too, and that decide which nodes a job may get."""
 QUERY = ("nvidia-smi", "--query-gpu=driver_version", "--format=csv,noheader")
@@ -49,7 +49,7 @@ class _Refusal:
     said: str
     """Slurm's own words; empty if it would queue the job, and never start it."""
     why: str
-    """What the site's rules show; it may be empty."""
+    """The reason according to the cluster's known limits; it may be empty."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -58,7 +58,7 @@ class _Trial:
     chosen: tuple[str, ...] = ()
     """The choices that the keys make, such as the account. Each is made only once."""
     guesses: int = 0
-    """How far-fetched they are: a choice counts if no refusal has mentioned it."""
+    """A penalty for changes that no refusal has hinted at. Trials with less are tried first."""
 
 
 def check_requests(

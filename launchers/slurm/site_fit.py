@@ -107,7 +107,7 @@ def smaller(options: Options, site: Site) -> dict[str, Any]:
 
 
 def remedy(options: Options, site: Site, *, prefix: str = "slurm.") -> str | None:
-    """A job's :func:`misfit` with the likeliest keys, for programs that cannot ask Slurm."""
+    """Explain a :func:`misfit` and suggest likely overrides, without testing them with Slurm."""
     others = [] if _suitable(options, site) else partitions_to_try(options, site)
     keys = {"partition": others[0].name} if others else {}
     keys |= smaller({**options, **keys}, site)

@@ -90,7 +90,7 @@ PASSING = {
     ),
     AT_LIMIT: "you or your group have reached a limit on running jobs",
 }
-"""Reasons that pass by themselves, likewise."""
+"""Patterns of the pending reasons that resolve by themselves, each with its meaning."""
 
 
 def is_stuck(reason: str) -> bool:
@@ -99,7 +99,7 @@ def is_stuck(reason: str) -> bool:
 
 
 def in_words(reason: str) -> str:
-    """What a reason means, with Slurm's own word; nothing for a job that only awaits others."""
+    """Explain Slurm's reason for a pending job; empty if the job only waits for dependencies."""
     if reason in ("", "None", "Dependency"):
         return ""
     meanings = {pattern: meaning for pattern, (meaning, _) in STUCK.items()} | PASSING
@@ -201,7 +201,7 @@ class Standing:
 
 
 def queued_standing(job: str, found: Queued) -> Standing:
-    """The standing of a job in the queue."""
+    """The state of a pending or running job, as ``pvvae status`` shows it."""
     if found.state != "PENDING":
         return Standing(f"{found.state.lower()}, job {job}")
     state = "waits" if found.reason == "Dependency" else "queued"
@@ -222,7 +222,7 @@ def submitted_below(folder: Path) -> dict[Path, list[Record]]:
 
 
 class Standings:
-    """The standings of jobs, with one question to each of Slurm's commands."""
+    """Looks up job states for ``pvvae status``, calling each Slurm command once for all jobs."""
 
     def __init__(
         self,
@@ -247,7 +247,7 @@ class Standings:
             self._causes[record["name"]] = self._cause_of(record)
 
     def of(self, record: Record) -> Standing | None:
-        """A job's standing; None if nothing is known of it."""
+        """A job's state as ``pvvae status`` shows it; None if nothing is known about the job."""
         name, job = record["name"], record["job"]
         if job in self._queue:
             return self._queued(record)
@@ -362,7 +362,7 @@ class Standings:
 
     @cached_property
     def _states(self) -> dict[str, str]:
-        """The states of ended jobs that the accounts or the controller remember."""
+        """The final states of ended jobs, from Slurm's accounting database or its controller."""
         jobs = {*self._others, *(one["job"] for one in self._records)} - self._queue.keys()
         return {job: state for job, state in job_states(jobs).items() if state in ENDS}
 

@@ -40,7 +40,7 @@ from pvvae.launch import python_module
 # --- Calling sbatch, and handling its refusals
 
 SBATCH_TRIES = 4
-"""Calls for one job while the controller does not answer."""
+"""The maximum number of sbatch attempts for one job while the controller does not answer."""
 SILENT = re.compile(
     r"timed out|unable to contact|temporarily|connection (refused|reset)|zero bytes", re.I
 )
@@ -209,7 +209,7 @@ GUARD = "guard.json"
 REVIVALS = 3
 """How often a killed job is resubmitted. Ours: more kills than this are not chance."""
 RESERVED = 2
-"""Places in the queue that are kept for the guard, and for the one that it submits."""
+"""Queue slots reserved for the guard job, which resubmits killed jobs, and for its successor."""
 MOST_WATCHED = 500
 """Tasks that a guard waits for one by one; above that, it waits for whole arrays."""
 PENDING = Queued("PENDING", "None")
@@ -248,7 +248,7 @@ def revive(path: Path) -> None:
 
 
 class _Submission:
-    """The records of ``jobs.json``, each after those that it needs."""
+    """Submits jobs and tracks their records in ``jobs.json``, in dependency order."""
 
     def __init__(self, path: Path, queue: dict[str, Queued]) -> None:
         self.path, self.queue, note = path, queue, path.with_name(GUARD)

@@ -46,7 +46,7 @@ SECRET_VALUES = tuple(
         r"://[\w.-]{0,80}(?:hooks\.slack\.com|/api/webhooks|webhook\.office\.com)/(\S+)",
     )
 )
-"""Places of secrets, which are the first group: after their names, and within addresses."""
+"""Patterns whose first group matches a secret, either after its name or inside a URL."""
 SECRET_FORMS = re.compile(
     r"(?s:-----BEGIN [A-Z ]*PRIVATE KEY.*?(?:-----END [A-Z ]*PRIVATE KEY[A-Z ]*-----|\Z))"
     r"|(?<![A-Za-z0-9])(?:hf_[A-Za-z0-9]{20,}|(?:gh[pousr]_|github_pat_|glpat-|wandb_v1_|sk-|AIza|"
@@ -59,7 +59,7 @@ SECRET_SECTION = re.compile(rf"""(?m)^( *)(?:- )?["']?[\w.-]*{NAME}["']?:.*((?:\
 """A secret's name in YAML, and the indented lines that belong to it."""
 NO_SECRET = ("null", "none", "true", "false", "", "|", ">", "|-", ">-", "value...]", HIDDEN)
 SHORTEST = 8
-"""Characters from which a known secret is also removed where it stands without its name."""
+"""The minimum length at which a known secret is also redacted where its name does not appear."""
 
 
 def redacted(texts: Iterable[str], environment: Mapping[str, str]) -> list[str]:
@@ -121,7 +121,7 @@ FILE_BYTES = 16_000
 LINE = 1_000
 """Most characters of a line."""
 MOST_FILES = 200
-"""Files of a section that are read at all."""
+"""The maximum number of files that are read for one section."""
 RECENT_LOGS = 5
 """Logs that are added to those of failed jobs: a job that keeps being requeued never fails."""
 VARIABLES = (
@@ -261,7 +261,7 @@ def _scripts(runs: Path) -> Iterator[str]:
 
 
 def _configs(runs: Path, status: Status) -> Iterator[str]:
-    """Those of failed runs come first, and those of finished ones last."""
+    """Yield the text of the runs' configs, with failed runs first and finished runs last."""
     states = {Path(row[0]): row[2].partition(",")[0] for row in status.rows}
     order = {"failed": 0, "damaged": 0, "interrupted": 1, "finished": 3}
     paths = find_below(runs, "config.yaml")

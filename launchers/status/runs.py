@@ -139,7 +139,7 @@ def _number(job: str) -> int:
 
 
 def _of_begun(run: Path, state: str, found: Standing | None) -> Standing | None:
-    """What its job adds to the state of a run that has a folder."""
+    """Combine a started run's state with its Slurm job's; None if the job adds nothing."""
     if found is None or found.state == "finished":
         return None
     if ", job " in state:
@@ -175,7 +175,7 @@ def _of_attempt(failure: Attempt) -> Standing:
 
 
 def _job(run: Path) -> str | None:
-    """The job that wrote a run last; None if that cannot be read either."""
+    """The id of the last Slurm job that wrote to a run; None if it is missing or unreadable."""
     with suppress(ConfigError):
         return job_of(run)
     return None
@@ -212,7 +212,7 @@ def _counted(states: Sequence[str]) -> str:
 def _described(
     run: Path, job: str | None, queue: Mapping[str, Queued], config: ReadConfig
 ) -> tuple[str, ...]:
-    """A run's row, or what is wrong with it in its place."""
+    """A run's status row, or a ``damaged`` row with the error if the run cannot be read."""
     try:
         return describe(run, job, queue, config=config)
     except ConfigError as error:
@@ -251,14 +251,14 @@ def describe(
 
 
 def _steps(newest: NewestMetrics, total: int) -> tuple[str, str]:
-    """How far a run is, how fast, and how long it will take if it stays so."""
+    """Format a training run's progress in steps, and its speed with the estimated time left."""
     pace = newest.lines.get("train", {}).get("times", {}).get("seconds_per_step") or 0.0
     how = f"{pace:.3g} s/step, {hours((total - newest.step) * pace)} left" if pace else ""
     return f"{newest.step}/{total}", how
 
 
 def _clips(standing: ItemProgress | None) -> tuple[str, str]:
-    """How far a run without steps is, how fast, and how long it will take if it stays so."""
+    """Format a run's progress in clips, and its speed with the estimated time left."""
     if standing is None:
         return "", ""
     pace, left = standing.pace, standing.total - standing.done

@@ -45,7 +45,7 @@ LOSSES = {
 }
 """The kinds of files in the order of their deletion, and what is lost with each."""
 WHOLE = re.compile(r"^(\d+) of \1 runs .* are finished", re.MULTILINE)
-"""The line by which the page of every kind of study says that it has all its outcomes."""
+"""Matches the line in a study's report which says that all its runs are finished."""
 
 
 @dataclass(frozen=True)
@@ -64,7 +64,7 @@ class Item:
 
 
 class Survey:
-    """The ``items`` that can go below a folder, and the reason for each path that is ``kept``."""
+    """Finds the deletable ``items`` below a folder, and why other paths are ``kept``."""
 
     def __init__(self, folder: Path, *, keep: Collection[str] = ()) -> None:
         self.items: list[Item] = []
@@ -130,7 +130,7 @@ class Survey:
         return bool(why)
 
     def _why_whole(self, run: Path) -> str:
-        """Why nothing of a training run may go; empty if something may."""
+        """The reason to keep all of a training run's files; empty if some may be deleted."""
         if is_locked(run):
             return "it is running"
         if not is_finished(run) or lost_weights(run):
@@ -243,7 +243,7 @@ def _delete(items: Collection[Item]) -> None:
 
 
 def _remove(folder: Path) -> None:
-    """Delete the lists of files last, so that the next command recognises what a kill leaves."""
+    """Delete a folder, manifests last, so that an interrupted deletion can be resumed."""
     for path in sorted(folder.rglob("*"), key=lambda path: path.name in (MANIFEST, FILES)):
         if not path.is_dir():
             path.unlink()

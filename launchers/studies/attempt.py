@@ -39,14 +39,14 @@ MISTAKE = 2
 ENDED = (130, STOPPED)
 """Statuses of a run that was ended from outside, which is no failure."""
 LOWER_RATE = "a lower optimizer.lr"
-"""What a run advises when its steps are not finite, or its network has stopped learning."""
+"""The advice in a run's error message that identifies divergence or collapse."""
 LONGEST = 240
 """The most characters of a failure's message that are kept. Ours: three lines of the page."""
 
 
 @dataclass(frozen=True, kw_only=True)
 class Ended:
-    """An attempt that is over."""
+    """The result of one attempt at a study's run: its duration, exit status and any error."""
 
     task: Task
     seconds: float

@@ -67,7 +67,10 @@ def _measure(value: str, label: str, fallback: str | None = None) -> MeasureEntr
 
 
 def with_laws(study: Study) -> LawStudy:
-    """The study with a trunk for each model and share of the videos, and a branch for each length.
+    """Expand a scaling-law study into its training runs.
+
+    Each model and fraction of the videos gets a main run (trunk), and each training length a
+    cooldown run (branch) that starts from one of the trunk's checkpoints.
 
     Raises:
         ConfigError: for a stage that a law cannot be made of.
@@ -123,7 +126,7 @@ def with_laws(study: Study) -> LawStudy:
 
 
 def too_few_videos(study: LawStudy, recipe: Recipe) -> list[str]:
-    """A line for each law whose smallest share would hold no video."""
+    """An error message for each scaling law whose smallest data fraction is less than one video."""
     if recipe.problems or recipe.train is None:
         return []
     count = training_videos(recipe)
@@ -201,7 +204,7 @@ def _models(
 
 
 def cells_to_run(study: LawStudy, cells: Sequence[Trial]) -> tuple[Trial, ...]:
-    """The fitted cells, and with ``withheld`` the withheld ones too.
+    """The cells used to fit the scaling laws, plus those that test them if ``withheld`` is set.
 
     Raises:
         ConfigError: if no cell is left.

@@ -21,7 +21,7 @@ def run_study(asked: StudyRequest, *, at_once: int, processes: int) -> int:
 
     Args:
         asked: the study.
-        at_once: runs at the same time.
+        at_once: the maximum number of concurrent runs.
         processes: the number of processes of each run.
 
     Returns:

@@ -109,7 +109,7 @@ class StudyRequest:
     gpu: str | None = None
     """The GPU that its size is made for, as ``pvvae plan`` names it, or ``cpu``, if known."""
     counts: Mapping[str, float] = field(default_factory=dict)
-    """The FLOPs from which the steps of its budgets follow."""
+    """The FLOP counts used to convert the study's compute budgets into training steps."""
     preparations: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
     """By stage, the commands that prepare ``videos=`` and ``images=`` from where they are now."""
 
@@ -185,7 +185,7 @@ class StudyRequest:
         return StageCommand(config=config_path(entry, task.sets), sets=sets)
 
     def comparable(self, task: Task) -> dict[str, Any]:
-        """The overrides with which a run reads the clips that an earlier release's runs did."""
+        """Overrides that make a run read the same clips as the runs of an earlier release."""
         peers = (c.runs[task.stage].folder for c in self.whole.cells if task.stage in c.runs)
         sets = comparable_sets(str(task.plain.get("stage")), task.folder, among=peers)
         return {key: value for key, value in sets.items() if key not in task.sets}
@@ -213,7 +213,7 @@ def read(
     seeds: Sequence[int] | None,
     only: str | Sequence[str] | None,
 ) -> StudyRequest:
-    """Read and expand; nothing is run or written.
+    """Read a study's file and expand it into cells and runs, without running or writing anything.
 
     Args:
         path: the study's YAML.
@@ -239,7 +239,7 @@ def read(
 
 
 def _has_own_runs(design: StudyRequest, other: StudyRequest) -> bool:
-    """Whether a run that ``design`` has, and ``other`` has not, was begun or gave an outcome."""
+    """Whether any run that is in ``design`` but not in ``other`` has started or has an outcome."""
     used = {Path(run).name for one in read_outcomes(design.folder) for run in one.runs.values()}
     own = (task for key, task in design.whole.tasks.items() if key not in other.whole.tasks)
     return any(task.folder.name in used or task.folder.exists() for task in own)
@@ -308,7 +308,7 @@ def _read(
 
 
 def taken(study: Study, whole: Expansion) -> dict[Path, set[str]]:
-    """Addresses of runs that lie in the folders of other studies, or of pipelines."""
+    """The config hashes of the runs reused from other studies or pipelines, by their folder."""
     return {
         other: {a for a, task in whole.tasks.items() if other in task.folder.parents}
         for other in (*study.shared, *map(Path, study.pipelines))
@@ -334,7 +334,7 @@ def _uncounted_optimizer(study: Study, whole: Expansion, *, counted: bool) -> li
 
 
 def _refuse_latent_factors(path: Path, study: Study) -> None:
-    """Only a recipe can apply ``latent``, and a study without variables has none."""
+    """Reject factors that set ``latent`` in a study without variables, which cannot apply it."""
     for factor, values in study.factors.items():
         for stage, sets in (pair for value in values.values() for pair in value.items()):
             if "latent" in sets and study.stages[stage].config:

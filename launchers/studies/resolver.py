@@ -71,7 +71,7 @@ def command_words(entry: StageEntry, sets: Sets, *, run: str, seed: int | None) 
 
 
 def as_in_study(data: Mapping[str, Any], path: Path) -> dict[str, Any]:
-    """A config that was read from ``path``, resolved as a study's addresses need it.
+    """Resolve a config from ``path`` into the form that a study hashes to identify a run.
 
     Raises:
         ConfigError: if its stage refuses it.
@@ -153,12 +153,12 @@ OPTIMIZER = "+optimizer:"
 
 
 def is_relative(value: Any) -> bool:
-    """Whether a value refers to that of a key."""
+    """Whether a value refers to a config key, as in ``{0.5 * backbone.width}``."""
     return isinstance(value, str) and RELATIVE.fullmatch(value) is not None
 
 
 class CellSets:
-    """The overrides of every cell and stage, as the stage takes them."""
+    """Computes each cell's overrides for a stage, resolving relative values and FLOP budgets."""
 
     def __init__(
         self, study: Study, resolver: Resolver, stated: Callable[[Arm, str], Sets]
@@ -170,10 +170,10 @@ class CellSets:
         path = Path(study.folder, BUDGETS)
         stored = read_object(path) if path.is_file() else {}
         self.counts: dict[str, float] = formats.check(stored, path)
-        """What :data:`BUDGETS` should hold."""
+        """The FLOP counts to store in the file :data:`BUDGETS`."""
         begun_without = bool(self.counts) and not any(OPTIMIZER in name for name in self.counts)
         self.count_optimizer = study.count_optimizer and not begun_without
-        """The study's key, unless the study has begun with counts that leave the optimizer out."""
+        """Whether budgets include optimizer FLOPs; never if the study began without them."""
 
     def __call__(self, arm: Arm, stage: str) -> Sets:
         """The overrides of one cell in one stage.
@@ -317,7 +317,7 @@ def _cnn_of(plain: Mapping[str, Any]) -> Mapping[str, Any]:
 
 
 def _counted(plain: Mapping[str, Any]) -> dict[str, Any]:
-    """A config without the keys that leave its FLOPs as they are."""
+    """A config without the keys that do not affect its FLOPs."""
     rest = {key: value for key, value in plain.items() if key not in UNCOUNTED}
     if other := rest.get("discriminator_optimizer"):  # budgets of 0.4.0 were stored without a name
         rest["discriminator_optimizer"] = {k: v for k, v in other.items() if k != "name"}

@@ -112,7 +112,7 @@ def size_of(task: Task) -> float:
 
 
 def _own_steps(plain: Mapping[str, Any]) -> int:
-    """A branch starts from a checkpoint of its trunk, and takes only the steps of its cooldown."""
+    """The number of steps that a run trains. A branch from a checkpoint runs only its cooldown."""
     steps, optimizer = int(plain["steps"]), plain.get("optimizer", {})
     if plain.get("branch") and optimizer.get("schedule") == "cooldown":
         from pvvae.engine.settings import OptimizerConfig  # imports torch
@@ -175,7 +175,7 @@ def plan_lines(asked: StudyRequest, *, commands: bool) -> Iterator[str]:
 
 
 def _shared(asked: StudyRequest) -> Iterator[str]:
-    """What other studies have run already."""
+    """Yield a line for each other study or pipeline, with the number of runs reused from it."""
     for other, addresses in taken(asked.study, asked.expansion).items():
         if addresses:
             yield f"already in {other}: {counted(len(addresses), 'run')}"
@@ -207,7 +207,7 @@ def _cells(asked: StudyRequest, done: set[str]) -> Iterator[str]:
 
 
 def _stages(asked: StudyRequest, done: set[str]) -> Iterator[str]:
-    """One line a stage: how many runs serve how many cells."""
+    """Yield a line for each stage, counting its runs, the cells sharing them, and finished runs."""
     expansion, study = asked.expansion, asked.study
     serves = Counter(stage for cell in expansion.cells for stage in cell.runs)
     runs: dict[str, list[str]] = {}

@@ -41,7 +41,7 @@ NEAR_OWN = ("size", "seed")
 
 
 def is_own(word: str) -> bool:
-    """Whether a word is for the study's file, which also refuses misspellings of its keys."""
+    """Whether an argument sets a key of the study itself. Misspellings count, to be rejected."""
     name, equals, _ = word.partition("=")
     first = name.partition(".")[0]
     if not equals:
@@ -109,7 +109,7 @@ def on_pipeline(study: Study, folder: Path) -> Study:
 
 
 def with_pipeline_data(recipe: Recipe, study: Study) -> Recipe:
-    """The recipe of such a study, with the pipeline's clips and the machines of its size."""
+    """Give a recipe the clips and hardware settings of the pipeline that the study builds on."""
     vae = codec.read_yaml(Path(str(study.stages[str(study.data)].config)))
     size = read_size(min((*LADDER, "mini"), key=lambda name: _distance(vae, name)))
     train, held_out = vae["data"]["train"], vae["data"]["held_out"]
@@ -373,7 +373,7 @@ def preparations_of(recipe: Recipe) -> dict[str, tuple[str, ...]]:
 
 
 def _preparing(words: Sequence[str]) -> StageEntry:
-    """The stage that prepares data. Moved videos keep their old path, which is in all addresses."""
+    """The stage that prepares data. Moved videos keep their old path, to preserve config hashes."""
     data, prepare, source, out, *options = words
     former = origin_of(Path(out)).get("source", source)
     source = source if Path(former).exists() else former
@@ -382,7 +382,7 @@ def _preparing(words: Sequence[str]) -> StageEntry:
 
 
 def _on_clips(sets: Mapping[str, Any], recipe: Recipe) -> dict[str, Any]:
-    """Overrides in which ``{train}`` and ``{held_out}`` have become the prepared videos."""
+    """Replace ``{train}`` and ``{held_out}`` in overrides with the prepared clips' folders."""
     return _filled(sets, dict(zip(SIDES, (recipe.train, recipe.held_out), strict=True)))
 
 

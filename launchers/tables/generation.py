@@ -130,7 +130,7 @@ def latent_facts(vae: Vae, made_by: tuple[str, ...]) -> LatentFacts | None:
 
 
 def check_learned(latte: Path, facts: LatentFacts | None) -> None:
-    """Refuse a finished Latte that has learned latents with other channels than a VAE's.
+    """Check that a trained Latte has the same number of latent channels as the VAE.
 
     Args:
         latte: run folder of stage latte.

@@ -50,7 +50,7 @@ Crops = tuple[tuple[int, int, int], ...]
 
 
 def draw_reconstructions(plan: TablePlan, figure: FigureConfig) -> Image.Image | None:
-    """The original and every subject's reconstruction; None if no subject has any."""
+    """Draw the original clips beside each VAE's reconstructions; None if there are none."""
     rows = [row for row in plan.rows if row.figure is not None]
     if not rows:
         return None
@@ -69,7 +69,7 @@ def draw_reconstructions(plan: TablePlan, figure: FigureConfig) -> Image.Image |
 
 
 def draw_samples(plan: TablePlan, figure: SampleFigure, data: Sequence[str]) -> Image.Image | None:
-    """Sample i of every subject, data set by data set; None if no subject has any."""
+    """Draw the models' chosen samples side by side for each data set; None without samples."""
     rows = [row for row in plan.rows if row.samples]
     if not rows:
         return None
@@ -88,7 +88,7 @@ def draw_samples(plan: TablePlan, figure: SampleFigure, data: Sequence[str]) -> 
 
 
 def _bands(what: str, clips: Sequence[Frames | None], crops: dict[int, Crops]) -> list[Band]:
-    """One band for each frame in ``crops``, or for the middle frame if there is none."""
+    """One figure row for each frame in ``crops``, or for the middle frame if there is none."""
     length = min((len(clip) for clip in clips if clip is not None), default=0)
     if length == 0:
         return []
@@ -182,7 +182,7 @@ def _subject(model: Path) -> dict[str, str]:
 
 
 def _of_steps(model: Path, steps: Sequence[str]) -> list[dict[str, str]]:
-    """A row for each checkpoint of these steps. In a pipeline, both video stages count steps."""
+    """A table row for each checkpoint at these steps, from both video stages of a pipeline."""
     runs = dict.fromkeys(scored_vae(model, key=key, quiet=True) for key in ("predictor", "vae"))
     kept = {
         (run.resolve().name, str(step_of_folder(path))): path
@@ -222,7 +222,7 @@ FIGURE = "figure.png"
 
 @dataclass(frozen=True, kw_only=True)
 class TableRequest:
-    """A table's file, read: its config and the plan that follows from it."""
+    """A loaded table config, with its overrides and the plan of the runs that it needs."""
 
     path: Path
     overrides: tuple[str, ...]
@@ -238,7 +238,7 @@ def read_table(
     processes: int | None,
     whole: bool = False,
 ) -> TableRequest:
-    """Read and plan; nothing is run or written.
+    """Read a table's config and plan its runs, without running or writing anything.
 
     Args:
         kind: which table.
@@ -278,7 +278,7 @@ def _names_model(path: Path) -> bool:
 def make_table(
     asked: TableRequest, pipeline: Pipeline | None = None, *, give: Give = give_status
 ) -> int:
-    """Run what is left of the table's ``pipeline`` and write it; the first failing status, or 0."""
+    """Run a table's unfinished jobs and write the table. Returns the first failing status, or 0."""
     pipeline = replace(pipeline or as_pipeline(asked), commands=list(asked.plan.commands))
     pipeline.get_ready()
     if done := sum(job.done for job in pipeline.jobs):
@@ -308,7 +308,7 @@ def as_pipeline(
 
 
 def write_table(asked: TableRequest) -> Path:
-    """Write table.md, table.tex, table.json, index.html and the figure; the page's path."""
+    """Write table.md, table.tex, table.json, index.html and the figure. Returns the page's path."""
     plan = asked.plan
     subjects = [
         TableSubject(
@@ -332,7 +332,7 @@ def write_table(asked: TableRequest) -> Path:
 
 
 def _latent(row: PlannedRow) -> str:
-    """``tTsScC``, from whichever result says it."""
+    """The row's latent shape, such as ``t4s8c16``, from the first result that records it."""
     for run in row.runs.values():
         latent = json.loads((run / FILE).read_text()).get("latent")
         if latent:

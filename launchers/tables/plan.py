@@ -24,12 +24,12 @@ Vae = str | dict[str, Any]
 """A run folder of a VAE stage (or one that ``pvvae export --format pretrained`` wrote), or a peer:
 its name, a folder of diffusers, or its config as plain data."""
 LISTED = "all its runs are listed nevertheless"
-"""What a dry run says of a VAE that is not here."""
+"""The note that a dry run adds for a missing VAE."""
 
 
 @dataclass(frozen=True, kw_only=True)
 class SubjectEntry:
-    """One row."""
+    """The config of one table row: a VAE to compare, and its name."""
 
     name: str
     """Name in the table; the run folders are named after it too."""
@@ -46,15 +46,15 @@ class SubjectEntry:
 
 @dataclass(frozen=True, kw_only=True)
 class RebuildingSubject(SubjectEntry):
-    """A row of Table 2."""
+    """A VAE to compare in the reconstruction table (Table 2)."""
 
     predictor: str | None = None
-    """Run folder whose VAE predicts withheld frames; none asks ``vae`` itself."""
+    """The run folder of the VAE that predicts withheld frames; null uses ``vae`` itself."""
 
 
 @dataclass(frozen=True, kw_only=True)
 class GeneratingSubject(SubjectEntry):
-    """A row of Table 1."""
+    """A VAE to compare in the generation table (Table 1)."""
 
     samples: dict[str, str] = field(default_factory=dict)
     """By data set: run folder of stage generate."""
@@ -71,11 +71,11 @@ class Opened:
     vae: Vae
     plugins: tuple[str, ...]
     quality: bool
-    """Whether it has weights to measure with."""
+    """Whether the VAE's weights are available, so that its quality can be measured."""
     speed: bool
-    """Whether there is code to time."""
+    """Whether the VAE's code is available, so that its speed can be measured."""
     missing: str
-    """What is not here, if anything."""
+    """A note on the missing run, code or weights; empty if nothing is missing."""
 
     @property
     def sets(self) -> dict[str, Any]:
@@ -85,7 +85,7 @@ class Opened:
 
 
 def open_subject(subject: SubjectEntry, *, made: bool = False, whole: bool = False) -> Opened:
-    """Look for the VAE, without loading anything.
+    """Check whether a table row's VAE has its code and weights available, without loading them.
 
     Args:
         subject: the row.
@@ -164,13 +164,13 @@ class Clips:
     folder: Path
     """Folder of the table."""
     whole: bool = False
-    """Whether all data count as here."""
+    """Whether to plan as if every data set were available."""
     replaced: list[str] = field(default_factory=list)
     commands: list[Command] = field(default_factory=list)
     """Commands that pack the replacements."""
 
     def find(self, where: str, *, side: int) -> str:
-        """``where``, or packaged clips of ``side`` rows if it is not here."""
+        """Return ``where`` if it exists, or else plan packaged clips with this shorter side."""
         if self.whole or _is_there(where):
             return where
         if where not in self.replaced:
@@ -225,7 +225,7 @@ class TableConfig:
     folder: str
     """Where the table is written, and below it the runs that it is made of."""
     num: Several = 2048
-    """Clips or samples (section 4.1)."""
+    """The number of clips or samples to evaluate (section 4.1)."""
     seed: Seed = 0
     """Seed for drawing the evaluation clips and the sampling noise."""
     evaluation: dict[str, Any] = field(default_factory=dict)
@@ -242,22 +242,22 @@ class TableConfig:
 
 @dataclass(frozen=True, kw_only=True)
 class PlannedRow:
-    """One subject, with what is measured of it."""
+    """One VAE's table row, with the run folders that will hold its measurements."""
 
     name: str
     runs: Mapping[str, Path]
     """Run folders by size, data set or ``speed``; what is not measured has none."""
     figure: Path | None = None
-    """Run folder of the clips that are shown of it."""
+    """The run folder with this VAE's reconstructions for the figure."""
     samples: Mapping[str, Path] = field(default_factory=dict)
     """Run folders of its samples by data set."""
     missing: str = ""
-    """What is not here, said below the table."""
+    """A note below the table on this VAE's missing run, code or weights."""
 
 
 @dataclass(frozen=True, kw_only=True)
 class TablePlan:
-    """A table before anything is measured."""
+    """The commands that measure a table's values, and the rows that they will fill."""
 
     kind: Kind
     title: str
@@ -271,7 +271,7 @@ class TablePlan:
 
     @property
     def page(self) -> Path:
-        """What to look at in the end."""
+        """The path of the table's HTML page."""
         return self.folder / "index.html"
 
 
@@ -282,7 +282,7 @@ def check_folders(names: Sequence[tuple[str, str]]) -> None:
         names: each subject's name and folder.
 
     Raises:
-        ConfigError: naming two.
+        ConfigError: naming the two subjects that would share a folder.
     """
     seen: dict[str, str] = {}
     for name, folder in names:

@@ -49,7 +49,7 @@ MEMORY = ("engine.activation_checkpointing", "engine.zero_stage", "engine.overla
 def tuning_sets(
     stage: str, sets: Iterable[Mapping[str, Any]], *, folder: Path, steps: int = 0
 ) -> dict[str, Any]:
-    """Overrides that have a stage tuned, if it trains. Options that ``sets`` name are kept."""
+    """Overrides that enable speed tuning for a training stage. Options in ``sets`` stay fixed."""
     if stage not in program.names() or not issubclass(program.config_class(stage), Training):
         return {}
     named = (item for one in sets for item in dotted(one).items())
@@ -59,7 +59,7 @@ def tuning_sets(
 
 
 def tuned(config: object, group: Group) -> dict[str, Any]:
-    """The overrides that a run starts with; none unless it has the key ``tuning``.
+    """The fastest options for a run, as overrides; empty unless its config sets ``tuning``.
 
     The first run of a stage and a network on a kind of GPU measures, while any others wait. A
     stage that is too short for that, or whose first trial fails, runs as it is configured.
@@ -98,7 +98,7 @@ def tuned(config: object, group: Group) -> dict[str, Any]:
 
 
 def _search(config: Training, group: Group, path: Path) -> bool:
-    """Measure, if that pays; whether a choice was stored."""
+    """Search for the fastest options if that saves time. Returns whether a choice was stored."""
     hours = _planned_hours(config, group)
     if hours is not None and not pays(config, hours=hours):
         _tell(config, f"not tuned: its {60 * hours:.0f} minutes are too few for a search to pay")
@@ -170,13 +170,13 @@ def measure_into_file(
     minutes: float | None = None,
     quiet: bool = False,
 ) -> tuple[Measurement, Path]:
-    """Measure a config, and write one that extends it by the overrides and the winners.
+    """Benchmark a config, and write one that extends it with the overrides and fastest options.
 
     Args:
         path: the config's file.
         overrides: ``key.path=value`` words; options among them are not varied.
         group: the processes that a run would have.
-        out: by default RUN.tuned.yaml, beside the run folder.
+        out: the config file to write; by default RUN.tuned.yaml, beside the run folder.
         minutes: the time limit of the search, as in ``measure``.
         quiet: whether to leave the table out.
 

@@ -24,7 +24,7 @@ GRACE_SECONDS = 2.0
 
 @dataclass(frozen=True, kw_only=True)
 class Group:
-    """The processes that a stage would have."""
+    """A distributed process group for speed trials, with the same layout as the training run."""
 
     processes: int
     """The number of processes on each node."""
@@ -39,7 +39,7 @@ class Group:
         return self.nodes * self.processes
 
     def run(self, module: str, words: Sequence[str], *, log: Path) -> int:
-        """Run all to their end, or until one fails; the status of that one, or 0.
+        """Run a module in all processes until they end or one fails; return that status, or 0.
 
         A signal takes precedence, since the peers of a killed process fail with status 1.
 

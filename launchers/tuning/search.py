@@ -54,12 +54,12 @@ SAVING = 0.15
 
 
 def shared_steps(config: Training) -> int:
-    """The steps of all runs that would use this run's choice."""
+    """The total training steps of all runs that would share this run's tuning result."""
     return max(config.steps, (config.tuning and config.tuning.steps) or 0)
 
 
 def pays(config: Training, *, hours: float) -> bool:
-    """Whether the expected saving exceeds the search, if this run alone takes ``hours``."""
+    """Whether tuning should save more time than it takes, if this run alone takes ``hours``."""
     return SAVING * hours * shared_steps(config) / config.steps >= SEARCH_MINUTES / 60
 
 
@@ -69,7 +69,7 @@ def choice_name(config: Training) -> str:
 
 
 def pending_search(config: object) -> str | None:
-    """The name of the choice that a run asks for, if none of that name is stored."""
+    """The name of the tuning result that a run needs; None if it needs none or it is stored."""
     if not isinstance(config, Training) or config.tuning is None:
         return None
     name = choice_name(config)
@@ -84,7 +84,7 @@ HEAD_SIZE = 64
 
 @dataclass(frozen=True)
 class Option:
-    """Alternatives to what a config has, of which at most one is kept."""
+    """A speed setting to tune, with candidate overrides of which at most one is kept."""
 
     candidates: list[dict[str, Any]]
     always: bool = False
@@ -151,7 +151,7 @@ class Trials:
     """The folder for the trials' files, which all nodes can see."""
     seconds: float
     made_up: str
-    """Why the data is made up; empty if it is the stage's own."""
+    """The reason for using synthetic data; empty if the stage's real data is used."""
     first: Trial | None = None
 
     def with_sets(self, sets: Mapping[str, Any]) -> Training:
@@ -194,7 +194,7 @@ class Trials:
 
     @property
     def log(self) -> Path:
-        """What the processes of the last trial printed."""
+        """The path of the last trial's log."""
         return self.folder / "trial.log"
 
 
@@ -206,7 +206,7 @@ def trials_of(
 
     Args:
         config: the config of a stage that trains.
-        group: its processes.
+        group: the process group that runs the trials.
         within: a folder that all nodes see, for files that are removed afterwards.
         seconds: how long each trial times its steps.
 
@@ -256,7 +256,7 @@ def measure(
 
     Args:
         config: the config of a stage that trains.
-        group: its processes.
+        group: the process group that runs the trials.
         within: a folder that all nodes see.
         minutes: the time after which only compiling and more workers are still tried.
         keep: paths of keys that are not varied.
@@ -292,14 +292,14 @@ def measure(
 
 
 class Search:
-    """The rows so far, and the best of them."""
+    """A greedy search for the fastest options, which records every trial and the best so far."""
 
     best: Row
 
     def __init__(
         self, trials: Trials, values: Mapping[str, Any], *, keep: Sequence[str], steps: int
     ) -> None:
-        """``values`` are the config's own; a run of ``steps`` must earn back a slower start."""
+        """Start from the config's ``values``. A slower start-up must pay off within ``steps``."""
         self._steps, self._start_up = steps, 0.0
         self._trials, self._values, self._keep = trials, values, set(keep)
         self.rows: list[Row] = []
@@ -374,7 +374,7 @@ class Search:
 
 
 def table(found: Measurement) -> str:
-    """All trials, for people."""
+    """Format all trials as a text table of speed, data wait and memory."""
     usual = next(row.seconds for row in found.rows if row.seconds is not None)
 
     def cells(row: Row) -> list[str]:

@@ -24,7 +24,7 @@ STARTING = 1200.0
 
 
 def set_up() -> None:
-    """What a stage's process does before it imports torch."""
+    """Set up this process as a training process would be, before torch is imported."""
     follow_lifeline()
     settle_accelerator()
     if on_cpu():
@@ -32,7 +32,7 @@ def set_up() -> None:
 
 
 def config_of(plain: dict[str, Any]) -> Any:
-    """The config of a trial, which belongs to no stage."""
+    """Decode a trial's config, which names no stage, as a VAE or denoiser training config."""
     from pvvae import config as codec
     from pvvae.denoiser.config import DenoiserTrainingConfig
     from pvvae.vae.config import VAETrainingConfig
