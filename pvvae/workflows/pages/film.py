@@ -24,7 +24,7 @@ from pvvae.metrics.pixel_errors import flat_frames, inflation
 # --- Embedded videos and images
 
 FPS = 8
-"""Frames a second: Latte's, as the sample videos of training."""
+"""The playback frame rate, which is Latte's and that of the samples saved during training."""
 SIDE = 192
 """Ours: height in pixels that clips are shown at; 64 times 3, sharp on a screen and small."""
 STRIP_SIDE = 128
@@ -38,7 +38,7 @@ OBSERVED, PREDICTED = (100, 116, 139), (245, 158, 11)
 
 
 def enlarged(clip: Frames) -> Frames:
-    """A clip (T, H, W, 3) near ``SIDE`` high: pixels repeated, or every few of them left out."""
+    """Resize a clip (T, H, W, 3) to a height near ``SIDE`` by repeating or skipping pixels."""
     factor = max(1, SIDE // clip.shape[1])
     fewer = -(-clip.shape[1] // (2 * SIDE))
     return clip[:, ::fewer, ::fewer].repeat(factor, axis=1).repeat(factor, axis=2)
@@ -79,7 +79,7 @@ def video_uri(frames: Frames) -> str:
 SHEET_SIDE = 256
 """The largest height of a clip in the player; taller clips are subsampled. Ours."""
 WEBP_SIDE = 16383
-"""Most rows of a WebP picture."""
+"""The maximum height of a WebP image, in pixels."""
 
 
 def sheet_uri(clip: Frames) -> str:
@@ -151,12 +151,12 @@ NARROWEST = 192
 """Ours: pixels that a clip has on a page, at least, where there is room. One that has fewer is
 enlarged so that its own pixels are seen."""
 WIDEST = 512
-"""Ours: pixels; wider clips are not shown at real size as well. Two of these fit on a page."""
+"""The widest clip, in pixels, that is also shown at real size. Ours: two fit on a page."""
 
 
 @dataclass(frozen=True, kw_only=True)
 class Screen:
-    """One clip of a card."""
+    """One clip in a player, with its heading and description."""
 
     head: str
     """HTML that stands above it."""

@@ -46,11 +46,11 @@ MARKS = {
 }
 """The symbols of a legend."""
 ROW, LETTER = 11, 4.8
-"""Points of a legend's row, and of a letter in a wide font."""
+"""The height of a legend's row and the width of a letter in a wide font, in points."""
 
 
 def svg_of(figure: Figure, name: str) -> str:
-    """The bare element for a page; drawn within ``rc_context(STYLE | {"svg.hashsalt": name})``."""
+    """Render a figure as inline SVG; call within ``rc_context(STYLE | {"svg.hashsalt": name})``."""
     file = io.StringIO()
     figure.set_canvas(FigureCanvasSVG(figure))
     figure.savefig(file, format="svg", metadata={"Date": None, "Creator": None})
@@ -58,7 +58,7 @@ def svg_of(figure: Figure, name: str) -> str:
 
 
 def captioned(svg: str, caption: str) -> str:
-    """Add to the words that a plot gets as a file, as in ``Loss; line: training; dot: test``."""
+    """Attach a caption for the plot's stand-alone file, such as ``Loss; line: training``."""
     return svg.replace("</svg>", f"<desc>{escape(caption)}</desc></svg>")
 
 
@@ -108,7 +108,7 @@ def stand_alone(svg: str, *, names: Sequence[tuple[str, str]] = ()) -> str:
 
 
 def scale(axes: Any, values: Sequence[float], *, log: bool) -> None:
-    """A logarithmic axis where the values span enough of one; plain numbers at few ticks."""
+    """Set the y axis's ticks; with ``log``, make it logarithmic if the values vary over 4-fold."""
     positive = [value for value in values if value > 0]
     if log and len(positive) == len(values) and max(values) > 4 * min(values):
         axes.set_yscale("log")

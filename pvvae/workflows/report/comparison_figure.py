@@ -25,7 +25,7 @@ FigureCrop = tuple[Number | str, Number, Number, Number, Count]
 
 @dataclass(frozen=True, kw_only=True)
 class FigureConfig:
-    """Which clips are shown of Table 2, and what is enlarged in them."""
+    """The clips to show in the figure that accompanies Table 2, and the crops to enlarge."""
 
     clips: tuple[Number | str, ...]
     """Indices of the evaluation clips to show, or ``text`` for a rendered page of small print."""
@@ -46,13 +46,13 @@ class FigureConfig:
 
     @property
     def pages(self) -> int:
-        """Rendered pages: one, or none."""
+        """The number of rendered text pages, 0 or 1."""
         return int(TEXT in self.clips)
 
 
 @dataclass(frozen=True, kw_only=True)
 class SampleFigure:
-    """Which samples are shown of Table 1, by their numbers."""
+    """The generated samples to show in the figure that accompanies Table 1."""
 
     samples: tuple[Number, ...]
     """Indices of the samples to show, from 0."""
@@ -67,13 +67,13 @@ class SampleFigure:
 
 @dataclass(frozen=True, kw_only=True)
 class Band:
-    """One frame of one clip, as each column has it."""
+    """One row of the figure: the same frame of a clip, in each column's version."""
 
     caption: str
     pictures: tuple[Frames | None, ...]
     """(H, W, 3), uint8; a column may lack one."""
     crops: tuple[tuple[int, int, int], ...] = ()
-    """Top, left and side."""
+    """The top, left and side length of each square to enlarge, in pixels."""
 
 
 def draw_figure(columns: Sequence[str], bands: Sequence[Band]) -> Image.Image:
@@ -106,7 +106,7 @@ class _Row:
 
 
 def _rows(band: Band) -> list[_Row]:
-    """Whole pictures with marks, then each square by itself."""
+    """A row of full frames with the crops outlined, then a row for each enlarged crop."""
     whole = tuple(None if p is None else _marked(p, band.crops) for p in band.pictures)
     rows = [_Row(whole, band.caption)]
     for top, left, side in band.crops:
@@ -120,7 +120,7 @@ def _rows(band: Band) -> list[_Row]:
 
 
 def _marked(picture: Frames, crops: Sequence[tuple[int, int, int]]) -> Frames:
-    """At least ``SIDE`` wide, a red line around each square."""
+    """Enlarge a small picture towards width ``SIDE``, and outline each crop in red."""
     factor = max(1, SIDE // picture.shape[1])
     image = Image.fromarray(enlarged(picture, factor))
     draw = ImageDraw.Draw(image)
@@ -131,7 +131,7 @@ def _marked(picture: Frames, crops: Sequence[tuple[int, int, int]]) -> Frames:
 
 
 def enlarged(picture: Frames, factor: int) -> Frames:
-    """Every pixel ``factor`` times in both directions: nothing is smoothed."""
+    """Upscale a picture by ``factor`` by repeating its pixels, without smoothing."""
     return picture.repeat(factor, axis=0).repeat(factor, axis=1)
 
 

@@ -29,13 +29,13 @@ from pvvae.workflows.prepare.report import reject_lines
 # --- Statistics
 
 SHAPES = ((1, 1), (5, 4), (4, 3), (3, 2), (16, 10), (16, 9), (37, 20), (21, 9))
-"""Width to height that pictures commonly have; others are counted as the nearest of these."""
+"""Common aspect ratios, as (width, height); any other is counted as the nearest of these."""
 LENGTHS = (1, 2, 5, 10, 30, 60, 300, 1800)
-"""Seconds at which lengths are divided. Ours: clips, phone videos, episodes."""
+"""Histogram bin edges for duration, in seconds. Ours: clips, phone videos, episodes."""
 CUTS = (0, 1, 3, 10, 30)
-"""Numbers of cuts at which sources are divided. Ours."""
+"""Histogram bin edges for the number of scene cuts in a video. Ours."""
 KEYS = (12, 30, 60, 120, 250)
-"""Frames from one key frame to the next at which videos are divided. Ours; 250 is x264's most."""
+"""Histogram bin edges for the key frame interval. Ours; 250 is x264's default maximum."""
 SAMPLED, FRAMES = 12, 17
 """Clips that are searched for flaws, and their frames. Ours: seconds of decoding at 1080p."""
 
@@ -61,11 +61,11 @@ class DataFacts:
     looks: tuple[tuple[str, Looks], ...] = ()
     """The name and the visual fingerprint of each source that gave clips."""
     motions: tuple[SourceRecord, ...] = ()
-    """The records of those whose motion was noted."""
+    """The records of the used sources that have thumbnails for comparing their motion."""
     copies: int = 0
     """Clips that are not trained on, since they look like held-out ones."""
     enlarged: int = 0
-    """Sources whose clips are larger than they are."""
+    """The number of sources that were upscaled when packed."""
     flaws: tuple[str, ...] = ()
     """Lines about black bars and repeated frames."""
 
@@ -83,7 +83,7 @@ class DataFacts:
 
 
 def data_facts_of(folder: Path | str, *, name: str) -> DataFacts:
-    """Count what a folder of shards, or one at an address, holds.
+    """Compute the statistics of a local or remote folder of shards.
 
     Raises:
         ConfigError: if there are no shards in it.
@@ -187,7 +187,7 @@ BUCKET_HEADINGS = (
     *("clips in a batch", "drawn", "million pixels", "pixel budget", "TFLOP"),
 )
 EVEN = 1.05
-"""FLOPs of the busiest process over the mean, up to which nothing is advised. Ours: a twentieth."""
+"""The ratio of the busiest process's FLOPs to the mean that still counts as balanced. Ours."""
 
 
 @dataclass(frozen=True)

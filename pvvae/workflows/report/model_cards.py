@@ -121,7 +121,7 @@ def _row(record: RunRecord, steps: int) -> str:
 
 
 def _commands(records: Sequence[RunRecord]) -> list[str]:
-    """What was typed, in order, each command once."""
+    """The commands that started these runs, in order and without duplicates."""
     typed = (commands_of(record.provenance) for record in records)
     return list(dict.fromkeys(commands[0] for commands in typed if commands))
 

@@ -41,7 +41,7 @@ PURPOSE = (
 def overfit_page(
     outputs: Sequence[Output], controls: Sequence[Output], *, packaged: bool = False
 ) -> str:
-    """The whole page; ``packaged`` is as for the verdict."""
+    """The HTML page of the overfitting test; ``packaged`` is passed on to ``verdict``."""
     word, _, reason = verdict(outputs, packaged=packaged).partition(": ")
     predictions = "".join(
         f"The VAE predicts each clip from {first_frames(one.observed)} alone. "

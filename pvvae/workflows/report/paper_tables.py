@@ -37,7 +37,7 @@ def artefact_tables(subjects: Sequence[ScoredSubject]) -> list[Table]:
 
 @dataclass(frozen=True, kw_only=True)
 class TableSubject:
-    """One row."""
+    """One model to compare, with the result files that fill its row."""
 
     name: str
     results: Mapping[str, Path]
@@ -60,7 +60,7 @@ def write_tables(
     paper_rows: bool = True,
     printed: bool = False,
 ) -> Path:
-    """Write ``table.md``, ``table.tex``, ``table.json`` and ``index.html``; the page's path.
+    """Write ``table.md``, ``table.tex``, ``table.json`` and ``index.html``; return the page's path.
 
     Columns read ``rfvd psnr ssim lpips`` (Table 2) or ``fvd kvd``, ``is_c3d_ucf101`` and
     ``is_i3d_k400`` (Table 1) among the metrics of each size or data set; ``ispeed tspeed

@@ -70,7 +70,7 @@ class ScalingAnswer:
     """The power laws of a scaling study, and the sentences about them."""
 
     found: Mapping[str, Scaling]
-    """By curve; those that no law can be fitted to are left out."""
+    """The fitted law of each curve; curves that no law can be fitted to are left out."""
     differences: Mapping[tuple[str, str], ExponentDifference]
     repetitions: tuple[Repetition, ...]
     sentences: tuple[str, ...]
@@ -80,7 +80,7 @@ class ScalingAnswer:
 
 @dataclass(frozen=True, kw_only=True)
 class Analysis:
-    """What the page, its Markdown and its data are written from."""
+    """The analysed results of a study, from which its HTML, Markdown and JSON are written."""
 
     study: Study
     command: str
@@ -93,13 +93,13 @@ class Analysis:
     """None for a study without scaling curves."""
     sooner: tuple[Sooner, ...]
     compared: tuple[Compared, ...]
-    """At equal costs, where the study asks for quality against cost."""
+    """The comparisons of arms at equal cost, if the study asks for quality against cost."""
     related: Related | None
     """None for a study that asks for no correlation."""
     doubts: tuple[str, ...]
-    """Why the study cannot tell. With any, they are its whole answer."""
+    """The reasons why the study is inconclusive. If there are any, they replace its answer."""
     withheld: Mapping[str, str]
-    """By name, why a measure gets no verdict. The others keep theirs."""
+    """The reason for each measure that gets no verdict. Other measures keep their verdicts."""
 
     def concludes(self, measure: str) -> bool:
         """Whether conclusions may be drawn from a measure."""
@@ -107,7 +107,7 @@ class Analysis:
 
     @property
     def sentences(self) -> list[str]:
-        """The answer, in order."""
+        """The sentences that state the study's findings, in the order shown."""
         drawn = [
             *(compared.sentence for compared in self.compared),
             *([self.related.sentence] if self.related else []),
@@ -224,7 +224,7 @@ class Analysis:
 
     @property
     def whole(self) -> bool:
-        """Whether every run that was asked for is there and counts."""
+        """Whether every requested run has finished, and none has failed or is stale."""
         return all(len(cell.sound) == len(cell.seeds) for cell in self.cells)
 
     @property
@@ -325,7 +325,7 @@ def _laws(study: Study, cells: Sequence[Condition]) -> ScalingAnswer:
 
 
 def measured_controls(analysis: Analysis) -> list[Measure]:
-    """The implied FVDs of reconstructions and against held-out clips that any cell has."""
+    """The control FVDs that any cell measured: of reconstructions, and against held-out clips."""
     return [
         control.measure(name)
         for name, control in implied_controls(analysis.study.measures).items()

@@ -14,7 +14,7 @@ from pvvae.workflows.study.spec.study import Study, read_study
 from pvvae.workflows.study.statistics import correlation
 
 RELEASED = Path(__file__).parent / "spec" / "released_studies.json"
-"""The shipped studies of the releases that did not check this yet."""
+"""The list of studies that were released before this check existed."""
 
 
 def shortcomings(study: Study, seeds: Collection[int]) -> list[str]:

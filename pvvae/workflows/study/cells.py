@@ -12,13 +12,13 @@ from pvvae.workflows.study.spec.study import Study
 
 @dataclass(frozen=True, kw_only=True)
 class Condition:
-    """One arm with all its seeds."""
+    """One experimental condition (arm), with the outcomes of all its seeds."""
 
     arm: Arm
     seeds: tuple[int, ...]
     """Seeds that were asked for."""
     outcomes: Mapping[int, Outcome]
-    """By seed, as far as there are any."""
+    """The outcomes that exist so far, by seed."""
 
     @property
     def name(self) -> str:
@@ -31,7 +31,7 @@ class Condition:
         return [o for _, o in sorted(self.outcomes.items()) if not (o.failed or o.stale)]
 
     def values(self, measure: str) -> dict[int, float]:
-        """Finite values of valid outcomes, by seed; of a run that seeds share, the first one's."""
+        """The finite values of valid outcomes by seed; a run shared by all seeds counts once."""
         found = {
             outcome.seed: outcome.values[measure]
             for outcome in self.sound
@@ -50,12 +50,12 @@ class Condition:
         return {seed for seed, times in self.times(reading).items() if is_crowded(times)}
 
     def comparable(self, measure: Measure) -> dict[int, float]:
-        """Values that may be compared with other cells': all but the crowded ones."""
+        """The values by seed, without timings that were taken on a busy machine."""
         crowded = self.crowded(measure)
         return {s: value for s, value in self.values(measure.name).items() if s not in crowded}
 
     def is_shared(self, measure: str) -> bool:
-        """Whether all seeds have the value of one run."""
+        """Whether the measure comes from a single run that all seeds share."""
         return any(measure in outcome.shared for outcome in self.sound)
 
     def over_clips(self, measure: str) -> Point | None:
@@ -149,7 +149,7 @@ def same_arm(one: Arm, other: Arm) -> bool:
 
 
 def cells_of(study: Study, outcomes: Sequence[Outcome]) -> list[Condition]:
-    """Every arm of the study in order; seeds that were added later count as asked for."""
+    """Group the outcomes by arm, in the study's order; seeds added later count as requested."""
     arms = study.arms
     known = [o for o in outcomes if not _is_foreign(arms, o)]
     seeds = tuple(sorted({*study.seeds, *(outcome.seed for outcome in known)}))
@@ -164,7 +164,7 @@ def cells_of(study: Study, outcomes: Sequence[Outcome]) -> list[Condition]:
 
 
 def standing(cells: Sequence[Condition]) -> str:
-    """A sentence that says how many of the outcomes are there."""
+    """A sentence that counts the finished, failed, stale and missing runs."""
     asked = sum(len(cell.seeds) for cell in cells)
     sound = sum(len(cell.sound) for cell in cells)
     outcomes = [o for cell in cells for o in cell.outcomes.values()]

@@ -28,7 +28,7 @@ MARK = ".finished"
 
 
 def is_complete(folder: Path, *, command: bool) -> bool:
-    """Whether a run is finished and has its files; a ``command`` is finished by its mark."""
+    """Whether a run is finished and has its files; for a ``command``, ``MARK`` must exist."""
     if command:
         return (folder / MARK).exists() and missing_file(folder) is None
     return is_finished(folder)
@@ -52,12 +52,12 @@ def mark_complete(folder: Path) -> None:
 
 
 def is_any_complete(folder: Path) -> bool:
-    """Whether what made the folder is finished, be it a stage or a command."""
+    """Whether the stage or command that writes this folder has finished."""
     return is_complete(folder, command=False) or is_complete(folder, command=True)
 
 
 OUTCOMES = "outcomes"
-"""Folder in a study's folder."""
+"""The subfolder of a study that holds its outcome files."""
 
 Arm = Mapping[str, str]
 """Factor name to the label of its value, in the study's order of factors."""
@@ -70,15 +70,15 @@ class RateChoice:
     """What a sweep over learning rates found on its validation clips."""
 
     rate: float
-    """The best one."""
+    """The best learning rate."""
     measure: str
     """``psnr``, ``mean_mse`` or ``flow``."""
     steps: int
-    """Length of its runs."""
+    """The number of steps in each of the sweep's runs."""
     rates: tuple[float, ...]
-    """All that were tried, rising."""
+    """All learning rates that were tried, in ascending order."""
     scores: tuple[float | None, ...]
-    """For each of them; None where the run diverged."""
+    """The validation score at each rate; None where the run diverged."""
 
     @classmethod
     def of(cls, plain: Mapping[str, Any]) -> "RateChoice":
@@ -95,18 +95,18 @@ class RateChoice:
 
     @property
     def edge(self) -> str:
-        """``lowest`` or ``highest`` if the best rate is that of its grid; else empty."""
+        """``lowest`` or ``highest`` if the best rate is at that end of the grid; else empty."""
         return {self.rates[0]: "lowest", self.rates[-1]: "highest"}.get(self.rate, "")
 
 
 @dataclass(frozen=True, kw_only=True)
 class Outcome:
-    """What one cell found with one seed."""
+    """The results of one experimental condition (cell) with one seed."""
 
     arm: Arm
     seed: int
     values: Mapping[str, float] = field(default_factory=dict)
-    """By measure; empty if the cell failed."""
+    """The value of each measure; empty if the cell failed."""
     data: Mapping[str, float] = field(default_factory=dict)
     """The amount of training, such as ``unique_samples``, ``epochs`` and ``steps``."""
     costs: Mapping[str, float] = field(default_factory=dict)
@@ -114,22 +114,22 @@ class Outcome:
     curves: Mapping[str, tuple[Point, ...]] = field(default_factory=dict)
     """Values during training, by measure, where a stage measured them."""
     hours: Mapping[str, tuple[Point, ...]] = field(default_factory=dict)
-    """Values of ``curves`` over what the measured run's own steps took, in hours of all its
+    """The values of ``curves`` against the measured run's training hours, summed over its
     processes. Older outcomes have none."""
     shared: Mapping[str, Point | None] = field(default_factory=dict)
-    """By measure that is read in a run which all seeds share: its 95% interval over clips. Seeds
-    say nothing about such a value."""
+    """The 95% interval over clips of each measure that comes from a run shared by all seeds.
+    Seeds say nothing about such a value."""
     runs: Mapping[str, str] = field(default_factory=dict)
     """Run folder of every stage, in their order."""
     times: Mapping[str, Mapping[str, float]] = field(default_factory=dict)
-    """By stage of which a time or a speed is read: all of its times, their spread and the load of
-    the machine. Older outcomes have none."""
+    """For each stage that a time or a speed is read from: its timings, their spread and the load
+    of the machine. Older outcomes have none."""
     flops: Mapping[str, float] = field(default_factory=dict)
-    """By measure whose curve is of a stage with a budget: the FLOPs of that stage alone."""
+    """For each measure logged by a stage with a FLOP budget, the FLOPs of that stage alone."""
     sweeps: Mapping[str, RateChoice] = field(default_factory=dict)
     """By stage, the sweep that chose its learning rate."""
     addresses: Mapping[str, str] = field(default_factory=dict)
-    """By stage, the address of a run whose folder is not named after it: that of a pipeline."""
+    """The config hash, by stage, of each run reused from a pipeline; its folder name lacks it."""
     labels: Mapping[str, Mapping[str, str]] = field(default_factory=dict)
     """By measure of a metric plugin: the ``label``, ``unit`` and ``better`` that its run stored."""
     machine: str = ""
@@ -170,7 +170,7 @@ def write_outcome(folder: Path, outcome: Outcome) -> Path:
 
 
 def plain_outcome(outcome: Outcome) -> dict[str, Any]:
-    """An outcome as JSON has it. Keys that later releases added are left out where empty."""
+    """Convert an outcome to JSON data. Keys that later releases added are omitted if empty."""
     later = ("times", "hours", "flops", "sweeps", "addresses", "labels")
     return {key: value for key, value in asdict(outcome).items() if value or key not in later}
 
@@ -185,7 +185,7 @@ def read_outcomes(folder: Path) -> list[Outcome]:
 
 
 def read_outcome(path: Path) -> Outcome:
-    """One outcome.
+    """Read one outcome from its JSON file.
 
     Raises:
         ConfigError: if the file does not hold an outcome.

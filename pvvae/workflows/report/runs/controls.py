@@ -65,7 +65,7 @@ def control_table(subject: ScoredSubject) -> Table | None:
 
 
 def control_verdicts(found: Found, *, only_losses: bool = False) -> list[str]:
-    """Predicates such as "loses to the PCA of patches in ...", one for each control."""
+    """Compare the scores with each control, in phrases such as "loses to the PCA of patches"."""
     verdicts = []
     for stage, prefix, control in (
         (RECONSTRUCTION, PCA, "the PCA of patches"),

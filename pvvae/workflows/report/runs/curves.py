@@ -91,7 +91,7 @@ def _short(value: float) -> float | None:
 # --- Plots
 
 SIZE = (3.1, 2.0)
-"""Ours: inches; four plots in a row of the page."""
+"""The width and height of a plot in inches. Ours: four fit side by side on the page."""
 FRAME = "frame; lines between groups"
 Drawn = Literal["line", "points", "both", "floor", "real"]
 LEGEND = {"line": "line: training", "points": "dot: held out", "both": "dot: held out"}
@@ -99,7 +99,7 @@ LEGEND = {"line": "line: training", "points": "dot: held out", "both": "dot: hel
 
 @dataclass(frozen=True, kw_only=True)
 class Series:
-    """One line of one group."""
+    """One plotted curve of one group of runs."""
 
     colour: int
     x: Sequence[float]
@@ -359,7 +359,7 @@ EVALUATED: tuple[tuple[str, str, tuple[str, ...]], ...] = (
 
 
 def _ground(groups: Sequence[RunGroup], keys: Sequence[str], *, frames: int) -> Ground | None:
-    """Where groups of frames begin, if all agree; which frames were predicted, if any were."""
+    """A per-frame plot's background: group boundaries and predicted frames, if the runs agree."""
     strides = {group.stride for group in groups} - {None}
     seen = {group.observed for group in groups} - {None}
     if "latent_distance" in keys or len(strides) != 1:
@@ -422,7 +422,7 @@ def _lay(axes: Any, ground: Ground, *, frames: int) -> None:
 HEAD = 30
 """Kept for programs that import it by its former path. A legend takes the room that it needs."""
 WIDTH = 480
-"""Ours: pixels; a document's column holds it."""
+"""The width of a stand-alone plot in pixels. Ours: it fits a document's column."""
 
 
 def write_plots(runs: Path, out: Path) -> list[Path]:

@@ -108,7 +108,7 @@ def _labels(run: Path) -> dict[str, str]:
 
 
 def ball_paths(groups: Sequence[RunGroup]) -> str:
-    """Samples of bouncing balls, under their tracked paths and the nearest lawful ones."""
+    """HTML of bouncing ball samples, with the tracked and the nearest physically valid path."""
     parts: list[str] = []
     for group in groups:
         record = group.holding("samples")

@@ -24,7 +24,7 @@ POLICY = (
     "default-src 'none'; style-src 'unsafe-inline'; script-src 'unsafe-inline'; "
     "img-src data:; media-src data:; connect-src 'self'"
 )
-"""The page holds all that it shows, and may fetch nothing but its state."""
+"""The Content-Security-Policy: the page is self-contained and only fetches its state."""
 RELOAD = """\
 <script>
 (() => {

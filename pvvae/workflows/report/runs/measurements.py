@@ -77,7 +77,7 @@ def artefacts(groups: Sequence[RunGroup]) -> str:
 
 
 def _captions(groups: Sequence[RunGroup]) -> list[str]:
-    """What the numbers mean."""
+    """The caption of the comparison table, which explains its metrics and intervals."""
     protocol = _first_of(groups, "protocol")
     clips = _first_of(groups, "counts").get("clips")
     parts = ["Best in bold, second underlined."] if len(groups) > 1 else []

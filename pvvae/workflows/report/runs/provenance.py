@@ -106,7 +106,7 @@ def commands_of(provenance: dict[str, Any]) -> list[str]:
 
 
 def versions(groups: Sequence[RunGroup]) -> str:
-    """Code and packages, once where all runs agree."""
+    """HTML that lists the runs' commits and package versions, merging identical lists."""
     found: dict[str, list[str]] = {}
     for group in groups:
         for record in group.records:

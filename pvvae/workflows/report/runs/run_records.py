@@ -112,7 +112,7 @@ class RunRecord:
 
     @property
     def is_left_out(self) -> bool:
-        """Whether it holds samples or scores of other weights or clips than there are now."""
+        """Whether the report omits this run, because its samples or scores are outdated."""
         return self.output.endswith(("samples", "scores", "pictures")) and bool(self.outdated)
 
     @cached_property
@@ -170,7 +170,7 @@ class RunRecord:
 
     @cached_property
     def output(self) -> Output:
-        """What its stage declares that the folder holds."""
+        """The kind of output that the run's stage declares, such as ``samples``."""
         return interface_of({"stage": self.stage}, None if self.damage else self.folder).output
 
     @property
@@ -210,7 +210,7 @@ class RunRecord:
 
     @property
     def device_hours(self) -> dict[int, float]:
-        """By step, hours of all processes in the steps up to it; evaluations are left out."""
+        """Cumulative training hours by step, summed over processes, without evaluations."""
         return {} if self.damage else device_hours(self.folder)
 
 
@@ -228,7 +228,7 @@ class RunGroup:
     """Outdated samples and evaluations, which are not among ``records``."""
 
     def of(self, stage: str) -> RunRecord | None:
-        """The run of a stage; of several the first finished one."""
+        """The group's run of a stage; if there are several, the first finished one."""
         found = [record for record in self.records if record.stage == stage]
         return min(found, key=lambda record: record.status != "finished", default=None)
 
@@ -344,7 +344,7 @@ def _backbone(records: Sequence[RunRecord]) -> str:
 
 
 def _in_full(name: str, backbone: str) -> str:
-    """A folder ``cnn`` that holds a ``lapped_cnn`` would pass for the paper's network."""
+    """Name a group by its full backbone, so ``lapped_cnn`` is not taken for the paper's CNN."""
     above, last = os.path.split(name)
     return os.path.join(above, backbone) if backbone.endswith(f"_{last}") else name
 
@@ -372,7 +372,7 @@ def by_training(records: Sequence[RunRecord]) -> list[list[RunRecord]]:
 
 
 def _goes_on(training: RunRecord) -> bool:
-    """Whether it began from a run of its folder, which may be gone."""
+    """Whether a run was initialised from a sibling run, even one that has since been deleted."""
     return Path(str(training.config["init"])).name in training.beside
 
 

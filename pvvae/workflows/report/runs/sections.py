@@ -168,7 +168,7 @@ def _prediction_card(
 
 
 def reconstructions(groups: Sequence[RunGroup]) -> str:
-    """Inputs beside what each group rebuilds of them."""
+    """HTML cards that show each input clip beside every group's reconstruction."""
     rows = [
         (index, *row)
         for index in _shown(groups, "reconstruction")

@@ -22,13 +22,13 @@ FEW_CLIPS = 2048
 HANDFUL = 64
 """Samples below which an FVD is noise: tables show it, the summary does not. Ours."""
 MANY = 5
-"""Groups from which on only the best are named; the table has all of them. Ours."""
+"""With this many groups or more, the summary names only the best; the table has all. Ours."""
 TIE = 0.05
 """Relative difference in prediction error within which no winner is named. Ours."""
 
 
 def results_of(group: RunGroup) -> Found:
-    """Both evaluations of a group, and what was timed."""
+    """A group's reconstruction, generation and speed results, by kind of output."""
     return {one: group.results(one) for one in (RECONSTRUCTION, GENERATION, REBUILDING, TRAINING)}
 
 
@@ -65,7 +65,7 @@ def summary(groups: Sequence[RunGroup]) -> str:
 
 
 def _best(groups: Sequence[RunGroup]) -> str:
-    """A sentence for every score that several groups have."""
+    """Name the best group in PSNR, prediction and FVD, where several groups have that score."""
     scores: tuple[tuple[str, Callable[[Found], float | None], bool, str], ...] = (
         ("Highest PSNR", lambda found: number(found, RECONSTRUCTION, "psnr"), True, "{:.2f} dB"),
         ("Best prediction", against_repeating, False, "{:+z.1%} error against repeating a frame"),
@@ -185,7 +185,7 @@ def _inflated(groups: Sequence[RunGroup]) -> str:
 
 
 def _in_words(size: str) -> str:
-    """A size that a protocol gives as frames x height x width."""
+    """Spell out a clip size such as ``17x256x256`` (frames x height x width)."""
     match size.split("x"):
         case frames, height, width:
             return f"{frames} frames of {width} × {height} pixels"
@@ -226,7 +226,7 @@ def _predicted(groups: Sequence[RunGroup]) -> str:
 
 
 def _predicted_motion(groups: Sequence[RunGroup]) -> str:
-    """Blurring lowers the error of a prediction too, so only its motion shows that it works."""
+    """Describe how well each VAE predicts motion, since blurring alone also lowers the error."""
     sentences = []
     for group in groups:
         motion = number(results_of(group), RECONSTRUCTION, "predicted_motion_explained")
@@ -268,7 +268,7 @@ def _generated(groups: Sequence[RunGroup]) -> str:
 def _first(
     groups: Sequence[RunGroup], read: Callable[[RunGroup], object]
 ) -> int | float | str | None:
-    """The first group's value that there is."""
+    """The first number or string that ``read`` finds among the groups; None if there is none."""
     for group in groups:
         try:
             found = read(group)

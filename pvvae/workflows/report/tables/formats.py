@@ -93,7 +93,7 @@ MINUS = re.compile(r"(?<![A-Za-df-z])-(?=[\d.]|inf)")
 
 
 def markdown_table(grid: Grid) -> str:
-    """One header line, groups before the titles of their columns: Markdown has no spans."""
+    """Render a table as Markdown, which has no spans, so group names prefix the column titles."""
     groups = [text for text, span in grid.groups for _ in range(span)]
     groups = groups or [""] * len(grid.head.entries)
     head = [_head(entry, group) for entry, group in zip(grid.head.entries, groups, strict=True)]
@@ -116,7 +116,7 @@ def markdown_table(grid: Grid) -> str:
 
 
 def markdown_escaped(text: str) -> str:
-    """Text in which nothing is markup, on one line."""
+    """Escape Markdown's special characters, and replace line breaks by ``<br>``."""
     return "<br>".join(SPECIAL.sub(r"\\\1", text).splitlines())
 
 
@@ -142,7 +142,7 @@ def code_block(text: str, language: str) -> str:
 
 
 def code(text: str) -> str:
-    """A path or name in a table's cell or in a sentence: as code, where that can hold it."""
+    """Format a path or name as inline code, or as escaped text if it would break the markup."""
     return f"`{text}`" if text.isprintable() and not {*text} & {*"`|"} else markdown_escaped(text)
 
 
@@ -317,7 +317,7 @@ def latex_table(grid: Grid) -> str:
 
 
 def latex_escaped(text: str) -> str:
-    """Text in which nothing is markup."""
+    """Escape LaTeX's special characters."""
     return "".join(ESCAPES.get(letter, letter) for letter in text)
 
 

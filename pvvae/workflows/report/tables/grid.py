@@ -25,7 +25,7 @@ class GridCell:
     colour: int | None = None
     """Number of the colour of a subject's name on the page."""
     timed: bool = False
-    """Whether it depends on the clock."""
+    """Whether the value is a timing, and so varies between identical runs."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -58,7 +58,7 @@ class Grid:
 
 @dataclass(kw_only=True)
 class Footnotes:
-    """Letters in the order in which notes are met; equal notes share one."""
+    """Assigns letters to footnotes in order of appearance; identical notes share a letter."""
 
     letters: dict[str, str] = field(default_factory=dict)
 

@@ -11,7 +11,7 @@ Kind = Literal["reconstruction", "generation"]
 """Table 2 or Table 1."""
 
 CLIPS = 2048
-"""Clips behind every quality in both tables (section 4.1)."""
+"""The number of clips on which the paper measures each quality metric (section 4.1)."""
 GPU, BATCH, SIZE = "H20", 4, "17x256x256"
 """What every speed and memory was measured on (section 4.1)."""
 DATA: dict[Kind, str] = {
@@ -25,7 +25,7 @@ NUMBER: dict[Kind, int] = {"reconstruction": 2, "generation": 1}
 
 @dataclass(frozen=True, kw_only=True)
 class Printed:
-    """One printed row."""
+    """One row of a table in the paper, with its published values."""
 
     name: str
     latent: str
@@ -115,7 +115,7 @@ def parameters(name: str) -> float:
 # --- Columns
 
 SPEED = "speed"
-"""Source of what was timed."""
+"""The key under which a subject's speed and memory results are stored."""
 INCEPTION_SCORES = (
     "is_c3d_ucf101",
     "is_c3d_ucf101_one_split",

@@ -23,7 +23,7 @@ INFERRED = (
     "not say what its step holds; this is inferred from its figures, which between VAEs of equal "
     "latents differ by 3.3 times (2.52 against 0.76 it/s), as the denoiser alone cannot."
 )
-"""Below a table with these columns."""
+"""The remark below a table with the columns TSpeed and TMem."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -129,7 +129,7 @@ def _clips(found: Found, group: str) -> int | None:
 
 
 def _other_speed(found: Found) -> str:
-    """How speed was measured, if it was and not as in the paper."""
+    """Describe the setup of a speed measurement if it differs from the paper's; else empty."""
     way = way_of_speed(found, SPEED)
     device, batch, size = (way.get(key) for key in ("device", "batch", "size"))
     as_paper = paper.GPU in str(device).split() and (batch, size) == (paper.BATCH, paper.SIZE)

@@ -39,7 +39,7 @@ OTHER_FORM = (
 
 
 def read_results(path: Path) -> dict[str, Any]:
-    """What an evaluation or ``pvvae metrics --json`` wrote.
+    """Read and validate the results file of an evaluation or of ``pvvae metrics --json``.
 
     Raises:
         ConfigError: if the file is missing or is not a results file.
@@ -171,7 +171,7 @@ def _is_value(data: Any) -> bool:
 
 
 def against_repeating(found: Found) -> float | None:
-    """Prediction error over that of repeating the last observed frame, less one: below 0 wins."""
+    """The relative change in prediction MSE from repeating the last frame; negative is better."""
     predicted = number(found, RECONSTRUCTION, "predicted_mse")
     repeated = number(found, RECONSTRUCTION, "repeated_mse")
     return predicted / repeated - 1.0 if predicted is not None and repeated else None
@@ -191,7 +191,7 @@ def latent_of(found: Found) -> str:
 
 
 def compression(found: Found) -> float | None:
-    """Pixel values for each latent value, on long clips."""
+    """The compression ratio: pixel values per latent value, in the limit of long clips."""
     shape = re.fullmatch(r"t(\d{1,6})s(\d{1,6})c([1-9]\d{0,6})", latent_of(found))
     if shape is None:
         return None

@@ -41,7 +41,7 @@ BY_FLOW = ("predicted_motion_explained", "steadiness", "speed")
 
 @dataclass(frozen=True, kw_only=True)
 class Score:
-    """One column, or one row where columns are laid sideways."""
+    """How one metric is read, formatted and ranked in a comparison table."""
 
     title: str
     source: str
@@ -61,7 +61,7 @@ class Score:
     beside: Callable[[Found], str] = lambda _: ""
     """Facts that have to be read beside the value: clips and noise floor of an FVD."""
     timed: bool = False
-    """Whether it depends on the clock."""
+    """Whether the value is a speed or memory measurement, which varies between identical runs."""
     crowded: Callable[[Found], bool] = lambda _: False
     """Whether the value was measured beside other programs: its column has no best then."""
 
@@ -131,7 +131,7 @@ def declared(entry: ScoreEntry, source: str, read: ReadValue) -> Score:
 
 
 def measured(source: str, name: str) -> Score:
-    """A metric's column; an FVD has clips and noise floor beside it, an artefact the source's."""
+    """A metric's column; FVD adds its clip count and noise floor, artefacts the source's value."""
     score = declared(SCORES[name], source, metric(source, name))
     if name in BY_FLOW:
         balls = at(source, "protocol", "balls")
@@ -206,7 +206,7 @@ def metric(source: str, name: str) -> ReadValue:
 
 
 def plain_number(source: str, *keys: str) -> ReadValue:
-    """Read a number that is no metric."""
+    """A reader for a number that is stored outside the ``metrics`` section."""
 
     def read(found: Found) -> Value | None:
         number = at(source, *keys)(found)
@@ -240,7 +240,7 @@ def crowded_at(source: str) -> Callable[[Found], bool]:
 
 
 def at(source: str, *keys: str) -> Callable[[Found], Any]:
-    """Read ``found[source][key][key]...``; None where it ends early."""
+    """A reader for ``found[source][key][key]...``, which gives None if a key is missing."""
 
     def read(found: Found) -> Any:
         value: Any = found.get(source)
@@ -258,7 +258,7 @@ def number(found: Found, source: str, name: str) -> float | None:
 
 
 def beside_fvd(source: str) -> Callable[[Found], str]:
-    """Number of clips, and the distance between halves of the real ones."""
+    """A reader for an FVD's annotation: clip counts, and the FVD between halves of real clips."""
 
     def facts(found: Found) -> str:
         counts = counts_of(source)(found)
@@ -274,7 +274,7 @@ def beside_fvd(source: str) -> Callable[[Found], str]:
 
 
 def counts_of(source: str) -> Callable[[Found], str]:
-    """Number of clips, or of those made and of real ones."""
+    """A reader for the number of evaluated clips as text, or of generated and real clips."""
 
     def facts(found: Found) -> str:
         counts = at(source, "counts")(found) or {}

@@ -95,7 +95,7 @@ def all_differences(subjects: Sequence[NamedResults]) -> list[str]:
 
 
 def described(subjects: Sequence[NamedResults]) -> list[str]:
-    """Lines of sizes, clips and protocol hashes: equal hashes, equal protocols."""
+    """Describe each protocol by clip size, count and hash; equal hashes mean equal protocols."""
     who: dict[str, list[str]] = {}
     for source in dict.fromkeys(source for _, found in subjects for source in found):
         for name, found in subjects:
@@ -110,7 +110,7 @@ def described(subjects: Sequence[NamedResults]) -> list[str]:
 
 
 def way_of_speed(found: Found, source: str) -> Mapping[str, Any]:
-    """The protocol of what a source timed; empty where it timed nothing."""
+    """The settings of a source's speed measurement; empty if it has none."""
     protocol = found.get(source, {}).get("protocol", {})
     ways = [way for name in SPEEDS if isinstance(way := protocol.get(name), Mapping)]
     return {"size": protocol.get("size", ""), **ways[0]} if ways else {}
@@ -137,7 +137,7 @@ class ScoredSubject:
     latent: str = ""
     """``tTsScC``; empty where it is not known."""
     reference: bool = False
-    """Whether it was not measured here: in grey, and without marks."""
+    """Whether it is a published result, which is shown in grey and not ranked."""
     colour: int | None = None
     """Number of its colour on the page."""
 
@@ -157,7 +157,7 @@ class TableCell:
 
 @dataclass(frozen=True, kw_only=True)
 class TableRow:
-    """One subject."""
+    """One subject's row, with a cell for each score."""
 
     subject: ScoredSubject
     cells: tuple[TableCell, ...]
@@ -192,11 +192,11 @@ def make_table(
     Args:
         scores: its columns, from left to right.
         subjects: its rows; reference rows are moved to the end.
-        title: above the table.
+        title: the title above the table.
         differences: of a score (by ``Score.key``), how the protocols of its values differ. Such a
             column is marked, and has no best.
-        remarks: below the table.
-        references: above the reference rows.
+        remarks: sentences below the table.
+        references: the heading above the reference rows.
     """
     differing = differences or {}
     rows = sorted(subjects, key=lambda subject: subject.reference)

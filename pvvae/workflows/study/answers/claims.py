@@ -20,7 +20,7 @@ WEIGHTS = ("vae", "latte", "init", "predictor")
 
 
 def unrepeated_runs(study: Study, one: Condition, other: Condition, stage: str) -> list[str]:
-    """The common stages before ``stage`` in which two arms differ: each has a single such run."""
+    """The stages before ``stage`` that differ between two arms but run only once for all seeds."""
     return [
         name
         for name in _ancestors(study, one, other, stage)
@@ -45,7 +45,7 @@ def differ_in_given_weights(study: Study, one: Condition, other: Condition, stag
 
 
 def _ancestors(study: Study, one: Condition, other: Condition, stage: str) -> list[str]:
-    """``stage`` and all that it needs in either arm."""
+    """List ``stage`` and every stage that it depends on in either arm."""
     found = [stage]
     for name in found:
         needed = {need for cell in (one, other) for need in references(study.sets(cell.arm, name))}
@@ -58,7 +58,7 @@ def _ancestors(study: Study, one: Condition, other: Condition, stage: str) -> li
 DIFFERENCES = ("dB", "%")
 """Units that are ratios already, so that their changes are given as absolute differences."""
 SHARES = ("motion_explained", "linear_share", "good_clips")
-"""Endings of the metrics for which the same holds."""
+"""Suffixes of metrics that are fractions; their changes are absolute differences too."""
 SIGNED = ("_steadiness", "_text_gain", "_against_repeated", "_against_extrapolated")
 """Last words of other metrics that can be zero or negative. A ratio of two such values is
 unstable near zero, even if all values of a study happen to be positive."""
@@ -68,7 +68,7 @@ Verdict = Literal["better", "worse", "no effect", "open"]
 
 @dataclass(frozen=True, kw_only=True)
 class Answered:
-    """A claim with its sentence and the numbers in it."""
+    """The result of testing a claim: the effect, the verdict and a sentence that reports them."""
 
     claim: ClaimEntry
     """The claim, with a value of every factor on both sides."""
@@ -82,7 +82,7 @@ class Answered:
 
 
 def answer_claims(study: Study, cells: Sequence[Condition]) -> list[Answered]:
-    """All claims of the study, in its order."""
+    """Test each of the study's claims, in the order in which they are declared."""
     measures = {measure.name: measure for measure in study.columns}
     return [
         _answer(study, claim, measures[claim.measure], compared_cells(study, claim, cells))
@@ -162,7 +162,7 @@ def _placed(
 def effect_of(
     measure: Measure, values: Mapping[P, float], others: Mapping[P, float]
 ) -> Effect | None:
-    """The paired effect, as a share wherever that means something; None without a common seed."""
+    """The paired effect, as a relative change where meaningful; None without a common seed."""
     positive = all(value > 0 for value in (*values.values(), *others.values()))
     is_ratio = measure.unit in DIFFERENCES or measure.value.endswith(SHARES)
     is_signed = f"_{measure.value}".endswith(SIGNED)
@@ -172,7 +172,7 @@ def effect_of(
 def sentence_of(
     subject: str, measure: Measure, effect: Effect | None, *, noun: str = "seeds"
 ) -> str:
-    """What an effect says, without a full stop; ``noun`` is what its pairs are."""
+    """Describe an effect in a sentence without a full stop; ``noun`` names the paired units."""
     if effect is None:
         return f"{subject}: nothing can be said of {measure.label}, no seed has both arms"
     if effect.interval is None:
@@ -202,7 +202,7 @@ def _moved(effect: Effect, measure: Measure) -> str:
 
 
 def amount(change: float, effect: Effect, measure: Measure) -> str:
-    """A change with its unit, with as many digits as its interval bears."""
+    """Format a change with its unit, rounded to the precision of its interval."""
     text = _digits(change, effect)
     return f"{text}%" if effect.relative else f"{text} {measure.unit}".rstrip()
 
@@ -251,7 +251,7 @@ class Related:
 
 
 def relate(study: Study, cells: Sequence[Condition]) -> Related:
-    """Answer a study of kind correlation."""
+    """Correlate the measures ``answer.x`` and ``answer.y`` over all valid runs."""
     labels = {measure.name: measure.label for measure in study.columns}
     x, y = study.answer.x, study.answer.y
     usable = tuple(
@@ -275,7 +275,7 @@ def relate(study: Study, cells: Sequence[Condition]) -> Related:
 
 
 def is_seen(found: Relation) -> bool:
-    """Whether the correlation's interval excludes zero, and chance would rarely do as much."""
+    """Whether the correlation is significant, by both its interval and its p-value."""
     ends = found.pearson.interval
     likely = found.chance <= 1.0 - LEVEL
     return likely and ends is not None and not ends[0] <= 0.0 <= ends[1]
@@ -293,7 +293,7 @@ def _sentence(found: Relation, x: str, y: str) -> str:
 
 
 def _reach(found: Relation) -> str:
-    """What a null result rules out."""
+    """A clause that states the weakest correlation that the runs could have detected."""
     if found.detectable is None or found.detectable >= 0.995:
         return "; these runs could not have found any short of a perfect one"
     return f"; one of {found.detectable:.2f} could have been found"

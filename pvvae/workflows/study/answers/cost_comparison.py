@@ -24,20 +24,20 @@ from pvvae.workflows.study.statistics.equal_cost import (
 
 @dataclass(frozen=True, kw_only=True)
 class Cost:
-    """One key of ``Outcome.costs``."""
+    """How one kind of cost in ``Outcome.costs`` is displayed and compared."""
 
     name: str
-    """In sentences, and above columns."""
+    """The cost's name in sentences and column headings."""
     factor: float
-    """From the outcome's unit to the one that is shown."""
+    """The factor that converts the stored value to the displayed unit."""
     unit: str
     equal: bool = False
-    """Whether arms are compared where it is equal."""
+    """Whether arms are compared at equal amounts of this cost."""
     higher_is_better: bool = False
 
 
 def _of_score(name: str, value: str, *, equal: bool = False) -> Cost:
-    """A cost that is a score of tables too, in their unit."""
+    """Build a cost with the unit and direction of the score catalog's entry ``value``."""
     entry = SCORES[value]
     return Cost(
         name=name,
@@ -64,14 +64,14 @@ def cost_of(key: str) -> Cost:
 
 
 def shown(amount: float, key: str) -> str:
-    """A cost in its unit."""
+    """Format an amount of the cost ``key`` in its display unit."""
     cost = cost_of(key)
     value = amount * cost.factor
     return f"{value:,.0f} {cost.unit}" if value >= 1000 else f"{value:.3g} {cost.unit}"
 
 
 def title(key: str) -> str:
-    """A cost as the head of a column or of a plot has it."""
+    """The capitalised name of a cost, for a column heading or a plot title."""
     name = cost_of(key).name
     return name[0].upper() + name[1:]
 
@@ -105,7 +105,7 @@ class Compared:
 
     equal: Equal
     effects: dict[str, Effect | None]
-    """Effect of each name against the first."""
+    """The effect of each other arm relative to the first, by name."""
     sentence: str
 
 
@@ -161,7 +161,7 @@ def named(name: str) -> str:
 
 
 def pareto_front(cells: Sequence[Condition], measure: Measure, cost: str) -> dict[str, bool]:
-    """Names of all cells that have both means, and whether none other beats them in both."""
+    """For each cell with both the measure and the cost, whether it is on the Pareto front."""
     points = {
         cell.name: (_mean(cell.costs(cost)), _mean(cell.values(measure.name)))
         for cell in cells
@@ -199,12 +199,12 @@ class Sooner:
     effect: Effect | None
     """Relative difference of the steps; None unless every seed has them."""
     never: tuple[int, ...]
-    """Seeds that do not get as far."""
+    """The seeds in which the arm never reaches the other arm's final value."""
     sentence: str
 
 
 def convergence(study: Study, cells: Sequence[Condition]) -> list[Sooner]:
-    """For every measure with curves: each arm against the baseline, then the claims' pairs."""
+    """Compare the steps to equal quality: each arm with the baseline, then each claim's pair."""
     baseline = cell_of(cells, study.arm({}))
     if baseline is None:
         return []
@@ -228,7 +228,7 @@ def convergence(study: Study, cells: Sequence[Condition]) -> list[Sooner]:
 
 
 def _is_constant(cell: Condition, measure: Measure) -> bool:
-    """Whether a logged value is a baseline, such as the PCA's score, which is nothing to reach."""
+    """Whether a measure stays constant in training, like the PCA's score, and so is no target."""
     curves = [[value for _, value in o.curves.get(measure.name, ())] for o in cell.sound]
     return all(len(curve) > 1 and len(set(curve)) == 1 for curve in curves)
 
@@ -265,7 +265,7 @@ def _sooner(measure: Measure, cell: Condition, baseline: Condition, *, every_see
 
 
 def _in_hours(measure: Measure, cell: Condition, baseline: Condition, *, seeds: list[int]) -> str:
-    """The mean training time that both take to that value, since steps need not cost the same."""
+    """A clause with both arms' mean hours to the baseline's final value, as step costs differ."""
     targets, means = baseline.looks(measure.name), []
     for one in (cell, baseline):
         hours = [

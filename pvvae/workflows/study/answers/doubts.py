@@ -27,7 +27,7 @@ def step_zero(cell: Condition, measure: Measure) -> dict[int, float]:
 def is_unlearned(cell: Condition, measure: Measure) -> bool:
     """Whether a cell is not clearly better than its step 0; False if step 0 is unknown.
 
-    The 95% interval over seeds has to exclude no gain. A single seed only has to be ahead.
+    The 95% interval over seeds has to exclude zero gain. A single seed only has to be ahead.
     """
     effect = effect_of(measure, cell.values(measure.name), step_zero(cell, measure))
     if effect is None:
@@ -70,7 +70,7 @@ def study_doubts(
 
 
 def deciding_measures(study: Study) -> list[Measure]:
-    """The measures that every row must have learned; a scaling study is judged curve by curve."""
+    """The measures on which every cell must beat step 0; scaling studies are judged per curve."""
     if study.answer.kind == "scaling":
         return []
     names = [study.answer.y] if study.answer.y else [claim.measure for claim in study.claims]
@@ -78,7 +78,7 @@ def deciding_measures(study: Study) -> list[Measure]:
 
 
 def judged_cells(study: Study, cells: Sequence[Condition]) -> list[Condition]:
-    """All cells but those with a planted defect or at another's rate, which need not learn."""
+    """The cells expected to learn: those without a deliberate defect or borrowed learning rate."""
     planted = [
         arm.name
         for claim in study.comparisons

@@ -15,7 +15,7 @@ from pvvae.workflows.study.statistics.effects import Effect
 
 @dataclass(frozen=True, kw_only=True)
 class Swept:
-    """One sweep of a study."""
+    """The result of the learning rate sweep for one stage and cell."""
 
     stage: str
     cell: str
@@ -78,7 +78,7 @@ def short_sweep_warnings(study: Study) -> list[str]:
 
 
 def own_rate_twin(study: Study, arm: Arm) -> Arm | None:
-    """For a cell that borrows its rates: the cell that differs only in having its own."""
+    """For a cell that borrows its learning rates, find the same cell with rates of its own."""
     sets = [study.sets(arm, stage) for stage in study.stages]
     if not any(one.get(RATE_OF) for one in sets):
         return None
@@ -89,7 +89,7 @@ def own_rate_twin(study: Study, arm: Arm) -> Arm | None:
 def shared_rate_sentences(
     study: Study, cells: Sequence[Condition], claims: Sequence[Answered]
 ) -> list[str]:
-    """For each claim whose arms were also run at each other's rates: its effect at those."""
+    """Describe each claim's effect when both arms share a learning rate, where that was run."""
     found = []
     for one in claims:
         arm, other = (
@@ -126,7 +126,7 @@ def shared_rate_sentences(
 def _borrowing(
     study: Study, cells: Sequence[Condition], cell: Condition, lender: Condition
 ) -> Condition | None:
-    """``cell`` at the rates of ``lender``, if the study has it."""
+    """Find the variant of ``cell`` that uses the learning rates of ``lender``, if there is one."""
     for other in cells:
         if own_rate_twin(study, other.arm) == cell.arm and all(
             swept_arm(study, other.arm, stage) == swept_arm(study, lender.arm, stage)

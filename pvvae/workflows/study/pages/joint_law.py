@@ -76,7 +76,7 @@ DOTS = {"linestyle": "", "marker": "o", "markersize": 3.5, "markeredgewidth": 0}
 
 
 def law_plots(law: LawAnalysis) -> list[Plot]:
-    """Three plots; the law is drawn only if the loss falls with all three quantities."""
+    """Plot the loss over videos, parameters and tokens; the law is drawn if it falls with all."""
     if not law.runs:
         return []
     panels = {
@@ -125,7 +125,7 @@ def _line(
     loss: Callable[[float], Callable[[TrainingLaw], float]],
     colour: str,
 ) -> None:
-    """The law and its band between the outer ``places``."""
+    """Draw the fitted law and its confidence band over the range of the x values ``places``."""
     if law.fitted is None or law.flat:
         return
     xs = np.geomspace(min(places), max(places), 24)
@@ -334,7 +334,7 @@ SIZE_FILE_HEADER = """\
 
 
 def write_sizes(study: LawStudy, laws: Sequence[LawAnalysis], folder: Path) -> list[str]:
-    """Write a size for each budget, with all laws that advise on it; return their commands.
+    """Write a size file for each budget from the laws' advice; return the pipeline commands.
 
     A file is named after its content, so a later fit never changes what a pipeline is running.
     """

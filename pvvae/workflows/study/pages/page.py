@@ -367,7 +367,7 @@ def _listed(sentences: Sequence[str]) -> str:
 
 
 def markdown_page(analysis: Analysis) -> str:
-    """Answer, tables, runs, and the command."""
+    """The study's page as Markdown: its findings, tables, runs and the command to repeat it."""
     study = analysis.study
     title = re.sub(r"#(?=#*$)", r"\\#", markdown_escaped(study.title))
     note = "\n".join(map(paragraph, study.note.splitlines()))

@@ -57,7 +57,7 @@ def _own() -> tuple[str, ...]:
 
 @cache
 def palette(count: int) -> tuple[str, ...]:
-    """The style sheet's colours, then each time the one farthest from all before it."""
+    """``count`` colours: the style sheet's, then new ones, each farthest from all earlier ones."""
     grid = np.array(list(product(np.linspace(0, 0.9, 13), repeat=3)))
     luminance = grid**2.2 @ (0.2126, 0.7152, 0.0722)
     grid = grid[(LUMINANCE[0] <= luminance) & (luminance <= LUMINANCE[1])]
@@ -101,14 +101,14 @@ def _lighter(colour: str) -> str:
 MOST_ARMS = 14
 """The most arms in one plot; a larger study shows only those that its claims name. Ours."""
 WIDTH = 4.6
-"""Ours: inches; two plots in a row of the page."""
+"""The width of a plot in inches. Ours: two fit side by side on the page."""
 DASHES, EACH = ("-", "--", ":"), 6
 """Line styles, and the curves that get each: many colours alone are hard to tell apart."""
 
 
 @dataclass(frozen=True, kw_only=True)
 class Plot:
-    """One picture."""
+    """An SVG plot with its file name, title and legend."""
 
     name: str
     """Name of the picture's file."""
@@ -326,7 +326,7 @@ def _curves(analysis: Analysis, measure: Measure, over: str, curves: Curves) -> 
 
 
 def legend(axes: Any, lines: Sequence[tuple[str, int | None, str]]) -> None:
-    """Name lines inside the plot, so that its file has them too: name, colour and dashes."""
+    """Draw a legend of (name, colour, dashes) inside the plot, so that its SVG file has it too."""
     handles = [
         Line2D(
             [], [], color=INK if colour is None else stand_in(colour), linestyle=cast(Any, dashes)

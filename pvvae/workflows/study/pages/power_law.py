@@ -17,12 +17,12 @@ from pvvae.workflows.study.scaling.power_law_analysis import Scaling
 from pvvae.workflows.study.scaling.power_law_sentences import identified
 
 SIZE = (3.7, 2.9)
-"""Ours: inches; three plots in a row of the page."""
+"""The width and height of a plot in inches. Ours: three fit side by side on the page."""
 ScalingByCurve = Mapping[str, Scaling]
 
 
 def scaling_plots(analysis: Analysis) -> list[Plot]:
-    """Three panels; where no law is identified, only the runs and their means."""
+    """Plot the fit, residuals and loss above the floor; without a law, only runs and means."""
     if analysis.laws is None or not analysis.laws.found:
         return []
     label, found = analysis.study.drawn.label, analysis.laws.found
@@ -67,7 +67,7 @@ def _plot(
 
 
 def _step_zero(axes: Any, analysis: Analysis, curve: str) -> list[float]:
-    """Draw the mean loss of each size at step 0, where it is known; the losses."""
+    """Draw the mean loss of each size at step 0, where it is known, and return those losses."""
     study = analysis.study
     points = {
         size: fmean(starts.values())
@@ -109,7 +109,7 @@ def _misses(axes: Any, law: Scaling, colour: str) -> list[float]:
 
 
 def _excess(axes: Any, law: Scaling, colour: str) -> list[float]:
-    """Runs below the floor have no logarithm, and are not shown."""
+    """Draw and return the losses minus the floor; a log axis cannot show runs below the floor."""
     above = [run for run in law.observations if run.loss > law.floor]
     excess = [run.loss - law.floor for run in above]
     if law.scale > 0:

@@ -35,7 +35,7 @@ def data_columns(analysis: Analysis) -> dict[str, str]:
 
 
 def _shown(analysis: Analysis) -> list[Measure]:
-    """The study's scores, without optional ones that finished runs lack and the paper has not."""
+    """The measures to tabulate, without optional ones that both finished runs and paper lack."""
     cells, figures = analysis.cells, analysis.study.paper.values()
     return [
         measure
@@ -178,7 +178,7 @@ def _run(
 
 
 def _value(outcome: Outcome, measure: Measure) -> GridCell:
-    """A value as it is; a time or a speed with its spread and the machine's load, where known."""
+    """A table cell for one run's value; timings add their spread and machine load, if known."""
     value = outcome.values.get(measure.name, math.nan)
     if not math.isfinite(value):
         return GridCell(text=ABSENT)
@@ -313,7 +313,7 @@ def _paper(analysis: Analysis, num_others: int) -> list[Line]:
 
 
 def plain_analysis(analysis: Analysis) -> dict[str, Any]:
-    """Sentences, and the numbers behind them."""
+    """The content of ``study.json``: the findings and the numbers behind them."""
     plain = {
         "title": analysis.study.title,
         "standing": analysis.standing,

@@ -68,10 +68,10 @@ def _count(shards: str, _digest: str) -> float:
 
 
 RESULTS = "results.json"
-"""What an evaluation writes (pvvae/metrics/results.py, which imports numpy)."""
+"""An evaluation's results file, as in pvvae/metrics/results.py (which imports numpy)."""
 
 Flops = Callable[[Trial], float | None]
-"""FLOPs of all training that a cell is made of, if known; its runs are complete."""
+"""A function that gives the total training FLOPs of a finished cell, or None if unknown."""
 
 
 def is_done(task: Task) -> bool:
@@ -141,9 +141,9 @@ def _unfinished(study: Study, cell: Trial, journal: Journal) -> Outcome | None:
 
 
 def _with_known(found: Outcome, earlier: Outcome | None) -> Outcome:
-    """An outcome with the hours and the machine that an earlier one has of the same runs.
+    """Fill in a missing run time, machine and data from an earlier outcome of the same runs.
 
-    They come from the journal, which a copy of the study may lack.
+    The time and machine come from the journal, which a copy of the study may lack.
     """
     if earlier is None or earlier.runs != found.runs or earlier.stale:
         return found
@@ -217,7 +217,7 @@ def _found(study: Study, cell: Trial, journal: Journal, flops: Flops | None) -> 
 
 
 def _labels(measure: MeasureEntry, cell: Trial) -> dict[str, str]:
-    """What the run stored of the metric plugin whose score, or control, a measure reads."""
+    """The label, unit and direction that a run stored for a metric plugin's score or control."""
     _, prefix, key = measure.value.partition(PLUGIN_PREFIX)
     run = cell.runs[measure.stage].folder
     stored = plugin_labels(run, validation=measure.of == "held_out") if prefix else {}
@@ -281,7 +281,7 @@ def _number(name: str, reading: ValueReference, cell: Trial) -> float:
 
 
 def _over_clips(measure: MeasureEntry, cell: Trial) -> Point | None:
-    """The interval of a metric that its stage gives one."""
+    """A metric's confidence interval over clips, if its stage stored one."""
     path = cell.runs[measure.stage].folder / RESULTS
     if measure.of is not None or "." in measure.value or not path.is_file():
         return None
@@ -322,7 +322,7 @@ def _results(path: Path) -> dict[str, Any]:
 
 
 def _at(plain: Mapping[str, Any], value: str) -> Any:
-    """A metric by name, or what is at a path with dots."""
+    """Look up a value in a stage's results, by metric name or by dotted path."""
     if "." not in value:
         return plain["metrics"].get(value, {}).get("value")
     found: Any = plain
@@ -357,7 +357,7 @@ def _listed(kinds: Mapping[str, list[str]]) -> str:
 
 
 def _data(task: Task) -> dict[str, float]:
-    """Steps, and what the run says of its samples."""
+    """A run's amount of training: its steps, and the sample and epoch counts in ``data.json``."""
     found = {"steps": float(task.plain["steps"])} if "steps" in task.plain else {}
     path = task.folder / "data.json"
     said = read_object(path) if path.is_file() else {}

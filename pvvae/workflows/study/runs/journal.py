@@ -19,7 +19,7 @@ from pvvae.files import raise_if_unwritable
 
 JOURNAL = "journal.jsonl"
 BEGAN = "began"
-"""Only key of the line of an attempt that begins: its run's address."""
+"""The key that marks the start of an attempt in the journal; its value is the run's address."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -38,7 +38,7 @@ class Attempt:
 
 
 class Journal:
-    """Attempts of one study, oldest first."""
+    """The log of a study's attempts at its runs, oldest first."""
 
     def __init__(
         self, folder: Path, *, shared: Mapping[Path, Collection[str]] | None = None
@@ -62,12 +62,12 @@ class Journal:
                     self._read(line)
 
     def begin(self, address: str) -> None:
-        """Note that an attempt at a run begins, on disk too."""
+        """Record the start of an attempt at a run, in memory and on disk."""
         self._begin(address)
         self._write({BEGAN: address})
 
     def add(self, attempt: Attempt) -> None:
-        """Keep an attempt, on disk too."""
+        """Record an attempt that has ended, in memory and on disk."""
         self._keep(attempt)
         self._write(asdict(attempt))
 
@@ -95,7 +95,7 @@ class Journal:
         return sum(attempt.seconds for attempt in self._attempts.get(address, []))
 
     def machine(self, addresses: Sequence[str]) -> str:
-        """Where these runs were made; nothing where that is not known."""
+        """The machines that these runs were executed on; empty if unknown."""
         found = [a.machine for address in addresses for a in self._attempts.get(address, [])]
         return "; ".join(dict.fromkeys(found))
 
@@ -114,7 +114,7 @@ class Journal:
         }
 
     def pace(self) -> dict[str, float]:
-        """Mean seconds of a run that came to its end, by stage."""
+        """The mean duration of a finished run in seconds, by stage."""
         done: dict[str, list[float]] = {}
         for address, total in self.finished().items():
             done.setdefault(self._attempts[address][-1].stage, []).append(total)
@@ -138,7 +138,7 @@ class Journal:
 
 
 def _lines(path: Path) -> Iterator[dict[str, Any]]:
-    """Whole lines of a journal."""
+    """Parse the lines of a journal, skipping truncated ones."""
     for line in path.read_text().splitlines() if path.is_file() else []:
         try:
             found = json.loads(line)

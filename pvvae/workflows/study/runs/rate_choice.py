@@ -16,11 +16,11 @@ from pvvae.workflows.study.runs.journal import Journal
 from pvvae.workflows.study.spec.variations import Sweep
 
 DIVERGED = "diverged: "
-"""How the journal's reason begins for a run that a high rate ended. A sweep goes on without it."""
+"""The prefix of the failure reason of a diverged run. A sweep continues without such a run."""
 
 
 def stored_choice(sweep: Sweep) -> RateChoice | None:
-    """The choice, if it has been made.
+    """Read the sweep's choice of learning rate; None if it has not been made yet.
 
     Raises:
         ConfigError: if its file is damaged.
@@ -33,7 +33,7 @@ def stored_choice(sweep: Sweep) -> RateChoice | None:
 
 
 def choose(sweep: Sweep, journal: Journal) -> RateChoice:
-    """The stored choice; else make and store it. Jobs that do so at once make the same one.
+    """Choose and store the best learning rate, unless one is stored. Concurrent jobs agree.
 
     Raises:
         ConfigError: if a run is missing for another reason than its rate, or all have diverged.

@@ -22,7 +22,7 @@ from pvvae.workflows.study.spec.variations import RATE
 
 
 def why_another(cell: Trial, study: Study | None = None) -> str:
-    """The first run of a cell that has another config or changed inputs, and how; else nothing.
+    """Describe the first run of a cell whose config or inputs have changed; empty if none has.
 
     Validation clips matter in the stages whose scores ``study`` reads, and without it in all.
     """
@@ -84,7 +84,7 @@ def _config(folder: Path, _written: int) -> dict[str, Any]:
 
 
 A_RUN = re.compile(rf"(.*/)?{RUNS}/[^/]+/([^/]*-)?[0-9a-f]{{{DIGITS}}}(/.*)?$")
-"""A folder of a study's run, or what is in it."""
+"""Matches the path of a study's run folder, or of anything inside one."""
 
 
 def why_stale(study: Study, cell: Trial, earlier: Outcome) -> str:

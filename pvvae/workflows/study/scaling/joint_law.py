@@ -28,7 +28,7 @@ from pvvae.workflows.study.scaling.solver import LEVEL, Floats, PowerSum
 HUBER = 1e-3
 """Residual of the logarithm beyond which the loss is linear, as in both papers."""
 JOINT_GRID = np.geomspace(0.03, 2.0, 12)
-"""Exponents that are tried for a start. Ours."""
+"""The grid of exponents that is searched to initialise the fit. Ours."""
 PARAMETERS = 5
 WEAKEST = 1e-7
 """Singular value, relative to the largest, below which the runs do not determine a direction."""
@@ -108,7 +108,7 @@ def _reach(jacobian: Floats, residuals: Floats) -> Floats:
 SCALES = ("E", "A", "B", "C")
 EXPONENTS = ("alpha", "beta", "gamma", "delta", "kappa")
 TRAINING_GRID = (*[(0.1, 0.3, 0.6, 1.2)] * 3, (0.05, 0.3, 0.8), (0.05, 0.4))
-"""Values of each exponent that are tried for a start. Ours."""
+"""The values of each exponent that are searched to initialise the fit. Ours."""
 OUTLIER = 0.03
 """Relative error beyond which a run's influence stops growing. Ours: twice that between seeds."""
 
@@ -137,11 +137,11 @@ class Estimate:
 
 @dataclass(frozen=True)
 class TrainingLaw:
-    """One set of values of ``SCALES`` and ``EXPONENTS``."""
+    """A scaling law over parameters, tokens and videos, given by ``SCALES`` and ``EXPONENTS``."""
 
     values: tuple[float, ...]
     largest: tuple[float, float, float]
-    """The units of parameters, tokens and videos."""
+    """The largest fitted parameter, token and video counts, which normalise the law's inputs."""
 
     def __getitem__(self, name: str) -> float:
         return self.values[(*SCALES, *EXPONENTS).index(name)]

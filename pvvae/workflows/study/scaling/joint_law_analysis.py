@@ -55,7 +55,7 @@ class LawRun:
 
     size: ModelSize
     lengths: tuple[Outcome, ...]
-    """By rising steps."""
+    """The outcome at each training length, shortest first."""
 
     @property
     def chosen(self) -> Outcome:
@@ -132,7 +132,7 @@ class Pace:
 
 @dataclass(frozen=True, kw_only=True)
 class Advice:
-    """The best run on some videos within a budget."""
+    """The recommended model size and training length for a compute budget and number of videos."""
 
     hours: float
     videos: float
@@ -150,11 +150,11 @@ class Advice:
     gain: Estimate
     """Share of the loss that twice the videos remove, within the same budget."""
     beyond: dict[str, float]
-    """Parameters, steps and videos over the nearest fitted value; 1 within the fitted range."""
+    """Ratios of parameters, steps and videos to the nearest fitted value; 1 within the range."""
 
 
 def pace_of(runs: Sequence[LawRun]) -> Pace | None:
-    """The pace of the runs' measured steps; None if they were not timed."""
+    """Fit the training time per token to the runs' timings; None if they were not timed."""
     timed = [(run, run.lengths[-1]) for run in runs if run.lengths[-1].hours.get(LOSS)]
     hours = np.array([max(one.hours[LOSS])[0] for _, one in timed])
     if not timed or hours.min() <= 0:
@@ -181,7 +181,7 @@ def advise(
     hours: float,
     videos: float,
 ) -> Advice:
-    """The size and length with the lowest loss."""
+    """Recommend the model size and steps with the lowest predicted loss within ``hours``."""
 
     def tokens_for(law: TrainingLaw, parameters: Any, videos: float) -> Any:
         affordable = hours / (pace.fixed + pace.per_parameter * parameters)
@@ -189,7 +189,7 @@ def advise(
 
     @cache
     def best(law: TrainingLaw, videos: float) -> tuple[float, float, float]:
-        """Parameters, tokens and loss."""
+        """The optimal parameter and token counts within the budget, and their predicted loss."""
         parameters = SIZES * law.largest[0]
         tokens = tokens_for(law, parameters, videos)
         losses = law.loss(parameters, tokens, videos)
@@ -218,7 +218,7 @@ def advise(
 
 
 def _rate(design: LawDesign, runs: Sequence[LawRun], width: int) -> float:
-    """A power of the width through the swept rates; it never rises, nor falls faster than 1 / w."""
+    """Extrapolate the swept learning rates to ``width`` by a power law (exponent -1 to 0)."""
     swept = {run.size.width: one.rate for run in runs if (one := run.chosen.sweeps.get(TRUNK))}
     if len(swept) < 2:
         return float(design.plain["optimizer"]["lr"])
@@ -321,7 +321,8 @@ def read_forecast(path: Path) -> Forecast | None:
 # --- Lack of fit
 
 SIGNIFICANCE = 0.01
-"""Ours: strict, since runs that share videos or initial weights are not quite independent."""
+"""The significance level of the lack-of-fit test. Ours: it is strict, since runs that share videos
+or initial weights are not quite independent."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -377,7 +378,7 @@ def measured_falls(runs: Sequence[LawRun]) -> dict[str, list[float]]:
 # --- Further runs that should identify the law
 
 MOST_SEEDS = 10
-"""Ours: beyond that, larger runs are the better use of the time."""
+"""The most seeds to recommend. Ours: beyond that, larger runs are a better use of the time."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -385,7 +386,7 @@ class NextRuns:
     """How to extend a study."""
 
     words: tuple[str, ...]
-    """What to add to its command."""
+    """The arguments to add to the study's command."""
     runs: int
     """Trainings that this adds to the law, without sweeps."""
     suffices: bool
@@ -399,7 +400,7 @@ def next_runs(
     fitted: FittedLaw,
     weak: Mapping[str, str],
 ) -> NextRuns:
-    """One smaller value on each ``weak`` axis, and as many seeds as its exponent then needs.
+    """Propose more runs: a smaller value on each ``weak`` axis, and enough seeds to fit it.
 
     Smaller values cost least, and keep the withheld run as far away as it was.
     """

@@ -25,7 +25,7 @@ as mistuned. Ours: it is two steps of the default grid."""
 
 
 def law_sentences(law: LawAnalysis) -> list[str]:
-    """The answer, most important first."""
+    """Describe a law's fit, advice and forecast in sentences, the most important first."""
     if law.fitted is None:
         return [
             f"No law yet: {len(law.runs)} of {law.planned} runs have all their lengths, and a fit "
@@ -64,7 +64,7 @@ def _identification(law: LawAnalysis) -> list[str]:
 
 
 def _fit(law: LawAnalysis) -> list[str]:
-    """What was measured beside what the law gives, and where they part."""
+    """Sentences that compare the fitted law with the measurements and name any mismatch."""
     assert law.fitted is not None
     measured = measured_falls(law.sound)
     falls = [
@@ -212,7 +212,7 @@ def interval(estimate: Estimate, form: Callable[[float], str]) -> str:
 
 
 def percent(share: float) -> str:
-    """A share, with one decimal."""
+    """Format a fraction as a percentage with one decimal."""
     return f"{round(100 * share, 1) + 0.0:.1f}%".replace("-", "−")
 
 
@@ -222,7 +222,7 @@ def digits(value: float) -> str:
 
 
 def count(value: float) -> str:
-    """Parameters or steps, with two digits."""
+    """Format a number of parameters or steps with two significant digits, such as 1.2M."""
     rounded = float(f"{value:.2g}")
     for unit, letter in ((1e9, "B"), (1e6, "M")):
         if rounded >= unit:

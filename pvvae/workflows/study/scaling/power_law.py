@@ -45,11 +45,11 @@ class PowerLaws:
     floors: Floats
     """E (B,), in the unit of the loss."""
     scales: Floats
-    """A (B,), in the unit of the loss: what the smallest size has above the floor."""
+    """The scales A (B,): the loss above the floor at the smallest size."""
     exponents: Floats
     """β (B,)."""
     smallest: float
-    """D0."""
+    """The smallest fitted size, D0, by which sizes are divided."""
 
     def at(self, sizes: Floats) -> Floats:
         """Losses (B, n) at ``sizes`` (n,)."""
@@ -102,7 +102,7 @@ PARAMETERS = 3
 
 @dataclass(frozen=True, kw_only=True)
 class Observation:
-    """One run."""
+    """The size, seed and loss of one run: a data point for the fit."""
 
     size: float
     """Unique samples, or parameters."""
@@ -112,10 +112,10 @@ class Observation:
 
 @dataclass(frozen=True, kw_only=True)
 class SizeSample:
-    """Runs as arrays, sorted by size and seed."""
+    """The sizes and losses of N runs at n distinct sizes, as arrays sorted by size and seed."""
 
     sizes: Floats
-    """(n,), rising."""
+    """The distinct sizes (n,), in ascending order."""
     where: NDArray[np.int64]
     """(N,): index of each run's size."""
     losses: Floats
@@ -144,7 +144,7 @@ class SizeSample:
         return weights
 
     def means(self, losses: Floats) -> Floats:
-        """Losses (B, N) to means (B, n) over the runs of each size."""
+        """Average the losses (B, N) over the runs of each size, giving (B, n)."""
         means: Floats = losses @ (np.eye(len(self.sizes))[self.where] / self.counts)
         return means
 
@@ -166,7 +166,7 @@ def in_order(observations: Sequence[Observation]) -> list[Observation]:
 
 
 def sample_of(observations: Sequence[Observation]) -> SizeSample:
-    """Runs as arrays.
+    """Collect the runs' sizes and losses into the arrays that the fit takes.
 
     Raises:
         ConfigError: with fewer than three sizes, or a loss that is not positive.
@@ -192,7 +192,7 @@ class Repetition:
 
     size: float
     steps: tuple[float, float]
-    """Fewest and most."""
+    """The minimum and maximum number of steps."""
     epochs: tuple[float, float]
 
 
@@ -312,7 +312,7 @@ def ends(values: Floats) -> Floats:
 
 
 def intervals(laws: PowerLaws | None, *, fitted: PowerLaws | None = None) -> Intervals | None:
-    """Intervals of the parameters of redrawn laws; None if there are none.
+    """The confidence intervals of the parameters of bootstrap laws; None without such laws.
 
     They are extended to hold the ``fitted`` law: at a bound of the fit, nearly all draws can fall
     on one side of it.

@@ -34,7 +34,7 @@ from pvvae.workflows.study.scaling.solver import LEVEL, Floats
 FEWEST = 5
 """The fewest sizes that identify a law. Ours: with fewer, three parameters only fit the noise."""
 NO_FLOOR = 0.01
-"""Ours: a floor below a hundredth of the lowest loss is none."""
+"""A fitted floor below this fraction of the lowest loss counts as zero. Ours."""
 
 
 def why_degenerate(sample: SizeSample, law: PowerLaws, drawn: PowerLaws | None) -> tuple[str, ...]:
@@ -55,7 +55,7 @@ def why_degenerate(sample: SizeSample, law: PowerLaws, drawn: PowerLaws | None) 
 
 
 def has_floor(sample: SizeSample, law: PowerLaws) -> bool:
-    """Whether the fitted floor is more than a trace."""
+    """Whether the fitted floor is at least ``NO_FLOOR`` times the lowest mean loss."""
     return bool(law.floors[0] >= NO_FLOOR * sample.middle.min())
 
 
@@ -143,7 +143,7 @@ class Forecast:
     """The 90% prediction interval for the mean of as many seeds as were measured."""
     measured: float
     repeated: float
-    """Loss of the size before: the forecast if more data brought nothing."""
+    """The loss at the second largest size, which is the forecast if more data does not help."""
 
     @property
     def error(self) -> float:
@@ -195,7 +195,7 @@ class Needed:
 
 
 def size_needed(law: PowerLaws, drawn: PowerLaws | None, target: float) -> Needed:
-    """Invert a law, and its bootstrap draws if there are any."""
+    """The size at which a law reaches the loss ``target``, with a bootstrap interval if any."""
     size, interval = float(_sizes(law, target)[0]), None
     if drawn is not None:
         tails = [(1 - LEVEL) / 2, (1 + LEVEL) / 2]
@@ -235,11 +235,11 @@ class Scaling:
     scale: float
     exponent: float
     smallest: float
-    """D0."""
+    """The smallest fitted size, D0, by which sizes are divided."""
     intervals: Intervals | None
-    """None with no more runs than parameters."""
+    """The parameters' 90% intervals; None unless there are more runs than parameters."""
     by_seeds: Intervals | None
-    """Drawn around the measured means, not the law; None where a size has one seed."""
+    """Intervals bootstrapped around the measured means; None if a size has only one seed."""
     rivals: Rivals
     forecast: Forecast | None
     """None with fewer than four sizes."""
@@ -266,13 +266,13 @@ class Scaling:
 
 @dataclass(frozen=True, kw_only=True)
 class ExponentDifference:
-    """How much steeper one arm falls than another."""
+    """The difference between the scaling exponents of two arms."""
 
     value: float
     interval: ConfidenceInterval | None
-    """90%; None with too few runs."""
+    """The 90% confidence interval; None with too few runs."""
     pairs: int
-    """Sizes and seeds that both arms have."""
+    """The number of (size, seed) pairs that both arms have."""
 
 
 def measure_scaling(
@@ -347,7 +347,7 @@ def gain_of_doubling(found: Scaling) -> tuple[float, ConfidenceInterval | None]:
 def difference_of_exponents(
     one: Sequence[Observation], other: Sequence[Observation], *, seed: int = 0
 ) -> ExponentDifference:
-    """How much steeper ``other`` falls than ``one``.
+    """The scaling exponent of ``other`` minus that of ``one``, with its bootstrap interval.
 
     Only shared sizes and seeds are used. The residuals of a pair are drawn together, so that what
     moves both alike does not count.

@@ -28,13 +28,13 @@ DETECTABLE = (1.645 + 0.842) / 1.645
 
 
 def law_sentences(name: str, found: Scaling, *, loss: str, size: str) -> list[str]:
-    """The law of one arm, whether it may be believed, and what it would have forecast.
+    """Describe one arm's power law, its reliability and its forecast of the largest size.
 
     Args:
         name: the arm's name.
         found: its fitted law.
         loss: label of the measure.
-        size: what D counts.
+        size: the name of the quantity D, such as parameters.
     """
     sentences = [_verdict(name, found, loss, size)]
     if identified(found):
@@ -158,7 +158,7 @@ def interval_text(ends: ConfidenceInterval | None, form: str) -> str:
 
 
 def summary_lines(name: str, found: Scaling, study: Study, cells: Sequence[Condition]) -> list[str]:
-    """The lines of one curve, the most important first."""
+    """The summary sentences for one scaling curve, the most important first."""
     loss, size = study.drawn.label, size_name(study.answer.x)
     sample = sample_of(found.observations)
     enough, form = saturated_from(sample), loss_format(sample.middle[-1])

@@ -20,9 +20,9 @@ Rows = NDArray[np.bool_]
 LEVEL = 0.9
 """Confidence level of every interval of a scaling law; 90% is customary for them."""
 LARGEST_EXPONENT = 3.0
-"""Ours: published exponents are below 1."""
+"""The upper bound on fitted exponents. Ours: published exponents are below 1."""
 STARTS = 4
-"""Points of the grid that are refined. Ours."""
+"""The number of best grid points from which the optimiser is started. Ours."""
 DIVERGED, DEVIATIONS = 0.1, 6.0
 """A run has diverged if the logarithm of its loss exceeds the law's by both this much and this many
 robust standard deviations. Ours."""
@@ -73,7 +73,7 @@ class PowerSum:
     logs: Floats
     """(n, K, J): what multiplies each exponent in the logarithm of each term, at each run."""
     losses: Floats
-    """(n,), in a unit that puts them near 1."""
+    """The measured losses (n,), scaled to be near 1."""
     penalty: Literal["huber", "soft_l1"]
     knee: float
     """Residual beyond which the penalty is linear."""

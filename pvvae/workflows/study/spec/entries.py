@@ -34,7 +34,7 @@ def known(name: str, names: Iterable[str], what: str) -> None:
 
 
 def references(value: Any) -> Iterator[str]:
-    """Stages that a value names, however deep."""
+    """Yield the stages that a config value refers to as ``$NAME``, at any depth of nesting."""
     if isinstance(value, str):
         found = REFERENCE.match(value)
         if found:
@@ -63,7 +63,7 @@ def referred(value: Any, folders: Mapping[str, str]) -> Any:
 Sets = dict[str, Any]
 """Key path to value, as on the command line."""
 WHOLE = "all"
-"""Name of the one curve where no factor tells several apart."""
+"""The name of the only scaling curve, when no factor splits the cells into several."""
 CONFIG, FLOPS, RATE_OF = "config", "flops", "rate_of"
 """Keys that no stage has, by which a factor gives a stage another YAML, another budget, or the
 learning rate that the sweep of another cell chose (null keeps that of the config)."""
@@ -150,7 +150,7 @@ class StageEntry:
 
 @dataclass(frozen=True, kw_only=True)
 class ValueReference:
-    """Where a number is read."""
+    """The location of a value in a stage's results or training log."""
 
     stage: str
     """Name of the stage whose output contains the value."""
@@ -310,7 +310,7 @@ Part = str | Positive
 
 @dataclass(frozen=True, kw_only=True)
 class LawEntry:
-    """Every width is trained on every share of the videos, and branches off at every length."""
+    """The design of a joint scaling law: a grid of widths, video fractions and run lengths."""
 
     stage: str
     """The stage that trains the network. Its ``sweep`` is run for each width."""
@@ -341,7 +341,7 @@ class LawEntry:
 
 
 def fractions(key: str, parts: tuple[Part, ...]) -> list[Fraction]:
-    """The distinct values of ``key``, rising.
+    """Parse ``parts`` into distinct fractions in ascending order; errors name ``key``.
 
     Raises:
         ConfigError: if there is none, or one is no positive fraction.

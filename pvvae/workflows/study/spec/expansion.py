@@ -57,11 +57,11 @@ def without_added_defaults(plain: Any, config: Any) -> Any:
 
 
 RUNS = "runs"
-"""Folder in a study's folder."""
+"""The subfolder of a study that holds its runs."""
 SWEEPS = "sweeps"
 """Folder in a study's folder: the learning rates that were chosen."""
 DIGITS = 8
-"""Hexadecimal digits of an address. Ours: a thousand runs share one with probability 1e-4."""
+"""Hex digits kept of a run's address (config hash). Ours: 1,000 runs collide with chance 1e-4."""
 LONGEST = 48
 """Characters of a label in a folder's name. Ours: a line of `pvvae status` stays readable."""
 _ENGINE_KEYS = tuple(
@@ -95,9 +95,9 @@ LATER_KEYS: Mapping[str, Sequence[str]] = {
 behaviour. A null value is left out of the address, so runs made without the key still match."""
 
 Resolve = Callable[[str, Sets], Mapping[str, Any]]
-"""A stage's whole config as plain data, given what a cell sets in it; references stay."""
+"""A function from a stage and its overrides to its full config; ``$NAME`` stays unresolved."""
 SetsOf = Callable[[Arm, str], Sets]
-"""What a cell sets in a stage."""
+"""A function that gives a cell's config overrides for a stage."""
 FindRun = Callable[[Mapping[str, Any]], Path | None]
 """The folder of a finished run of a config, with its seed and inputs, that was made elsewhere."""
 ASSUMED = "assumed"
@@ -114,7 +114,7 @@ def without_assumed(plain: Mapping[str, Any]) -> dict[str, Any]:
 
 @dataclass(frozen=True, kw_only=True)
 class Task:
-    """One run."""
+    """One planned run of a stage, identified by its address: a hash of config, seed and inputs."""
 
     stage: str
     """Name of the stage in the study."""
@@ -129,7 +129,7 @@ class Task:
     needs: Mapping[str, str]
     """Stage to address of the runs that it builds on."""
     sweep: Sweep | None = None
-    """What chooses its learning rate, which replaces that of ``sets`` and ``plain``."""
+    """The sweep that chooses its learning rate, overriding that of ``sets`` and ``plain``."""
     before: tuple["Task", ...] = field(default=(), compare=False, repr=False)
     """Until the rate is chosen: the runs of the sweep, after those that they build on."""
 
@@ -147,7 +147,7 @@ class Task:
 
 @dataclass(frozen=True, kw_only=True)
 class Trial:
-    """A value of every factor, with one seed."""
+    """One experimental condition with one seed, and the runs that it needs."""
 
     arm: Arm
     seed: int
@@ -167,10 +167,10 @@ class Trial:
 
 @dataclass(frozen=True, kw_only=True)
 class Expansion:
-    """A study before anything is run."""
+    """The plan of a study: every cell with every seed, and their runs."""
 
     cells: tuple[Trial, ...]
-    """Seed by seed, so that all cells get their first seed first; a benchmark's, arm by arm."""
+    """Ordered by seed, so that all cells get one seed first; a benchmark is ordered by arm."""
 
     @property
     def tasks(self) -> dict[str, Task]:
@@ -380,7 +380,7 @@ class _Expander:
     def _resolved(
         self, stage: str, arm: Arm, own: Mapping[str, str], sets: Sets
     ) -> tuple[Mapping[str, Any], str]:
-        """The whole config, and what its address is made of; the same for all seeds."""
+        """A stage's full config, and the text hashed for its address; the same for all seeds."""
         key = (stage, repr(sets), *own.items())
         changes = [self._study.factors[f][label][stage] for f, label in own.items()]
         free = {k: v for change in changes for k, v in change.items() if _is_free(k, v)}
@@ -399,7 +399,7 @@ class _Expander:
         return self._plain[key]
 
     def _folder(self, stage: str, address: str, seed: int | None, label: str) -> Path:
-        """Where a new run will be: its name says what it is, its last digits find it again."""
+        """The folder of a new run: its labels, its seed and the short address used to find it."""
         short = address[:DIGITS]
         labels = [plain_name(one) for one in ([label] if label else self._labels[address].values())]
         label = "-".join(labels)[:LONGEST].strip("-")
@@ -429,7 +429,7 @@ def _as_before(plain: Mapping[str, Any]) -> dict[str, Any]:
 
 
 def _without_null(plain: Mapping[str, Any], path: Sequence[str]) -> dict[str, Any]:
-    """A copy without what ``path`` leads to, if that is null."""
+    """Copy a config, dropping the nested key ``path`` if its value is null."""
     first, *rest = path
     if rest and isinstance(plain.get(first), Mapping):
         return {**plain, first: _without_null(plain[first], rest)}

@@ -12,13 +12,13 @@ from pvvae.workflows.study.spec.study import Study
 MODEL, VIDEOS, STEPS = "model", "videos", "steps"
 """The factors of a ``LawStudy``."""
 TRUNK, BRANCH = "trunk", "branch"
-"""Its stages: the longest run of a model on some videos, and each length."""
+"""The stages of a ``LawStudy``: the longest run, and the runs that branch off for each length."""
 LOSS, VALIDATION, PCA, PSNR = "loss", "validation", "pca", "psnr"
-"""Its measures. All but ``VALIDATION`` are of the held-out clips that choose nothing."""
+"""The measures of a ``LawStudy``. All but ``VALIDATION`` use clips that no selection has seen."""
 ALL_VIDEOS = "all_videos"
 """Key of an outcome's ``data``: the training videos that its subset was taken from."""
 FEWEST = {"widths": 3, "videos": 5, "lengths": 3}
-"""Values that a law needs of each key. Ours: an exponent and a floor take three."""
+"""The fewest distinct values that a law needs per key. Ours: an exponent and a floor take 3."""
 BEYOND = 2
 """How many times the parameters and the videos of any fitted run the withheld one should have."""
 
@@ -38,13 +38,13 @@ class ModelSize:
 
 @dataclass(frozen=True, kw_only=True)
 class LawDesign:
-    """The runs of one law."""
+    """The model sizes, video fractions and training lengths to run for one scaling law."""
 
     name: str
     loss: str
     """What its loss is called."""
     models: Mapping[str, ModelSize]
-    """By label, rising; the last one is withheld."""
+    """The model sizes by label, smallest first; the last is withheld from the fit."""
     videos: tuple[Fraction, ...]
     """Shares of the videos, rising; the last one is withheld."""
     lengths: tuple[int, ...]
@@ -102,7 +102,7 @@ class LawDesign:
         ]
 
     def shortcomings(self) -> list[str]:
-        """Why it could not give a law, or not test it, whatever the runs find."""
+        """The reasons why this design could not fit or test a law, whatever the results."""
         counts = (len(self.models) - 1, len(self.videos) - 1, len(self.lengths))
         found = [
             f"laws.{self.name}.{key}: a law needs {least} different values, not {count}; add more"

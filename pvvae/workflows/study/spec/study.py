@@ -189,7 +189,7 @@ class DeclaredStudy:
         )
 
     def sets(self, arm: Arm, stage: str) -> Sets:
-        """What a cell sets in a stage: the stage's own keys, then the factors'."""
+        """A cell's config overrides for a stage: the stage's own, then those of its factors."""
         merged = dict(self.stages[stage].set)
         for factor, label in arm.items():
             merged |= self.factors[factor][label].get(stage, {})
@@ -215,7 +215,7 @@ class DeclaredStudy:
 
 
 def labelled(cell: str | Mapping[str, Any]) -> str | dict[str, str]:
-    """A cell that an override names, with text for the labels that YAML read as numbers."""
+    """Convert a cell's factor labels to strings, since YAML may have read them as numbers."""
     return cell if isinstance(cell, str) else {f: str(label) for f, label in cell.items()}
 
 
@@ -224,7 +224,7 @@ def labelled(cell: str | Mapping[str, Any]) -> str | dict[str, str]:
 DATA = ("unique_samples", "epochs", "steps", "videos")
 """Keys of an outcome's ``data``."""
 MOST_CELLS, MOST_TRIALS = 10_000, 100_000
-"""Cells of a study, and cells times seeds. Ours: hundreds of times those of any shipped study."""
+"""The limits on cells, and on cells times seeds. Ours: hundreds of times any shipped study's."""
 
 
 def check_study(study: DeclaredStudy) -> None:
@@ -484,7 +484,7 @@ MADE_BY_LAWS = ("factors", "cells", "measures", "claims", "answer")
 
 @dataclass(frozen=True, kw_only=True)
 class Study(DeclaredStudy):
-    """A study whose file holds together."""
+    """A study whose keys have been checked for consistency."""
 
     def __post_init__(self) -> None:
         check_study(self)

@@ -47,9 +47,9 @@ Network = Mapping[str, Any]
 """The resolved section ``backbone`` or ``denoiser`` of a config."""
 
 HEAD_MULTIPLE, WIDEST_HEAD = 8, 256
-"""What attention kernels need of a head's channels."""
+"""Attention kernels need a head size that is a multiple of the first, and at most the second."""
 WIDTH_STEPS = 8
-"""A CNN is scaled in steps of at least one in this many. Ours: its channels stay aligned."""
+"""A CNN's width is scaled in steps no finer than 1 / this. Ours: its channels stay aligned."""
 FINEST = 8
 """Channels that a CNN keeps at full resolution, for its last norm. Ours: four cost 0.8 dB."""
 SIDES = ("encoder_channels", "decoder_channels")
@@ -79,7 +79,7 @@ def built_width(network: Network, width: float) -> int:
 
 
 def _cnn(network: Network, times: float) -> dict[str, Any]:
-    """All levels grow alike. A narrower CNN has shortcuts for that share of the latent channels."""
+    """Overrides that scale all CNN levels by about ``times``; narrowing shrinks shortcuts too."""
     encoder, decoder = (network[side] for side in SIDES)
     shortcuts = network["shortcut_channels"] or network["latent_channels"]
     coarsest = math.gcd(encoder[-1], decoder[-1])
@@ -193,5 +193,5 @@ def shortened(entry: SweepEntry, plain: Mapping[str, Any]) -> Sets:
 
 
 def split_sets(stage: str, prefix: str) -> Sets:
-    """The keys ``train`` and ``held_out`` below ``prefix``, on the split of ``stage``."""
+    """Overrides that point ``train`` and ``held_out`` under ``prefix`` to the sweep's split."""
     return {prefix + side: f"${stage}{SPLIT}/{side}" for side in ("train", "held_out")}

@@ -15,7 +15,7 @@ from pvvae.workflows.study.statistics.effects import POWER, Floats, student_reac
 
 
 def leave_one_out(units: Sequence[int]) -> Floats:
-    """Weights (1 + distinct units, n) of n parts: first all of them, then all but one unit's."""
+    """Jackknife weights (1 + distinct units, n): all ones, then a row that omits each unit."""
     kept = np.unique(units)[:, None] != np.asarray(units)
     return np.concatenate([np.ones((1, len(units))), kept])
 
@@ -50,7 +50,7 @@ class Estimate:
 
 @dataclass(frozen=True, kw_only=True)
 class Relation:
-    """Two measures of the same runs."""
+    """The correlation and regression line between two measures of the same runs."""
 
     runs: int
     pearson: Estimate
@@ -64,7 +64,7 @@ class Relation:
     band: tuple[Floats, Floats]
     """95% interval of the line at ``places``, lower and upper ends (m,); without one, the line."""
     places: Floats
-    """(m,) from the least to the greatest x."""
+    """The x values (m,) at which the line is evaluated, from the smallest x to the largest."""
 
     @property
     def line(self) -> Floats:
@@ -108,7 +108,7 @@ def relation(
 
 
 def _detectable(found: Estimate, *, runs: int, units: int) -> float | None:
-    """On Fisher's z, the larger of what the interval over units and the test of chance need."""
+    """The weakest correlation that both the interval and the p-value would detect (Fisher's z)."""
     if found.interval is None or runs <= FEWEST:
         return None
     low, high = np.arctanh(np.clip(found.interval, -1 + 1e-12, 1 - 1e-12))

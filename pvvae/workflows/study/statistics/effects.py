@@ -34,16 +34,16 @@ POWER = 0.8
 
 @dataclass(frozen=True, kw_only=True)
 class Effect:
-    """An arm against another, over the pairs of runs that both have."""
+    """The change in a measure between two arms, estimated from paired runs."""
 
     relative: bool
     """Whether changes are shares of the other arm's value; else differences in its unit."""
     change: float
-    """Mean over seeds: of ratios the geometric one, less 1."""
+    """The mean change over seeds; if relative, the geometric mean of the ratios minus 1."""
     interval: ConfidenceInterval | None
-    """95%, Student's; None with one seed."""
+    """Student's 95% confidence interval of the change; None with one seed."""
     bootstrap: ConfidenceInterval | None
-    """95%, of resampled seeds: too narrow with few."""
+    """The 95% bootstrap interval over seeds, which is too narrow when there are few."""
     standardised: float | None
     """Mean over deviation of the paired changes (of logarithms, if relative), corrected for few
     seeds (Hedges, 1981); None with fewer than three, or where all seeds change alike."""
@@ -64,7 +64,7 @@ class Effect:
 
     @property
     def seen(self) -> bool:
-        """Whether the interval excludes no change."""
+        """Whether the effect is significant, that is, its interval does not contain zero."""
         if self.interval is None or not all(map(math.isfinite, self.interval)):
             return False
         return not self.interval[0] <= 0 <= self.interval[1]

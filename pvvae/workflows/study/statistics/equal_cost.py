@@ -83,7 +83,7 @@ def at_equal_cost(curves: CostCurves, cost: str) -> Equal:
 
 
 def time_of_curves(cells: Sequence[Condition], measure: Measure) -> str:
-    """The cost that curves take as their time: hours if all have them, else a cell's seconds."""
+    """The cost to use as the time axis: logged hours if all curves have them, else ``seconds``."""
     drawn = [o for cell in cells for o in cell.sound if looks(o, measure.name)]
     if not drawn or not all(looks(o, measure.name, over_hours=True) for o in drawn):
         return "seconds"
