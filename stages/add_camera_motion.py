@@ -54,7 +54,7 @@ class Config(ClipShape, RunConfig):
         self.splits()
 
     def splits(self) -> dict[str, HeldOutClips]:
-        """The crops of both folders.
+        """The random crops of the training and held-out clips, by the name of the split.
 
         Raises:
             ConfigError: if a folder's frames leave the camera no room.

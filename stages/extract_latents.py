@@ -97,7 +97,7 @@ class Config(ClipRate, EncodedClips):
 
     @property
     def copies(self) -> int:
-        """Latents of each training clip."""
+        """The number of latents stored for each training clip, counting crops or flips."""
         return self.crops or (1 if self.camera_motion else 1 + self.flips)
 
     def clips_in(self, shards: str) -> HeldOutClips:

@@ -33,7 +33,7 @@ from pvvae.workflows.prepare.sources import FoundSources, Source
 from pvvae.workflows.prepare.toy_shards import BALLS_FPS
 
 FEWEST = 3
-"""Two clips to tell apart, and one for the stages to validate on."""
+"""The minimum number of clips: two to tell apart in training, and one for validation."""
 HELD_OUT = 2
 HARD = 0.2
 """Ease below which a clip is only memorised if there are too few others. Ours: under AdamW, such

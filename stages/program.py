@@ -206,7 +206,7 @@ def spelled_out(plain: Mapping[str, Any]) -> dict[str, Any]:
 
 
 def _network(key: str, source: Path) -> dict[str, Any]:
-    """Keys of the network in ``source``."""
+    """The backbone or denoiser config of the model in ``source``, as plain data."""
     # Imported here because they import torch, which listing the stages does not need.
     if key == "backbone":
         from pvvae.pretrained.runs import vae_config

@@ -41,7 +41,7 @@ from pvvae.user_values import check_pixel_range, whole_number
 TILE_CELLS = 32
 """Latent cells along an edge of a tile. Ours: 512 pixels at stride 16, the paper's largest."""
 OVERLAP_CELLS = 8
-"""Cells that neighbours share: a quarter of a tile, as ``pvvae reconstruct`` has it."""
+"""The overlap of adjacent tiles in latent cells: a quarter tile, as in ``pvvae reconstruct``."""
 
 
 class Autoencoder(nn.Module):
@@ -214,7 +214,7 @@ class Autoencoder(nn.Module):
             return_dict: accepted as in diffusers; the result is a named tuple either way.
 
         Raises:
-            ValueError: for a shape that has no such latents.
+            ValueError: if ``z`` does not have the shape of this VAE's latents.
         """
         self._check_latents(z)
         return Decoded(self._slice_by_slice(z, self._decode_tiles))
@@ -267,7 +267,7 @@ class Autoencoder(nn.Module):
         """The latents (B, c, t, h, w) of ids as :meth:`tokens` gives them, for :meth:`decode`.
 
         Raises:
-            ValueError: if the latents are continuous, or these are no such ids.
+            ValueError: if the latents are continuous, or the ids are invalid.
         """
         quantizer = self._quantizer()
         is_whole = ids.ndim == 5 and not ids.is_floating_point()
@@ -330,7 +330,7 @@ class Autoencoder(nn.Module):
 
     @property
     def use_tiling(self) -> bool:
-        """Whether large pictures are cut into tiles; may be set, which takes the usual sizes."""
+        """Whether large frames are cut into tiles. Setting it to True uses the default sizes."""
         return self._tiling is not None
 
     @use_tiling.setter
@@ -345,7 +345,7 @@ class Autoencoder(nn.Module):
         self._slicing = True
 
     def disable_slicing(self) -> None:
-        """Take a batch at once."""
+        """Process all clips of a batch at once."""
         self._slicing = False
 
     def enable_tiling(
@@ -362,7 +362,7 @@ class Autoencoder(nn.Module):
                 otherwise 8 latent cells.
 
         Raises:
-            ValueError: if these are no multiples of a latent cell, or more than half is shared.
+            ValueError: if a size is not a whole number of cells, or tiles overlap by over half.
         """
         self._tiling, self._overlap = self._plain_tiling(tile_size, overlap), overlap
         self._tiles_as_trained = tile_size is None and self.backbone.needs_tiles
@@ -404,7 +404,7 @@ class Autoencoder(nn.Module):
         return torch.cat([posterior.mean, posterior.logvar], dim=1)
 
     def _decode_tiles(self, z: Tensor, observed: int | None = None) -> Tensor:
-        """Latents to pixels. Groups from ``observed`` on are pads."""
+        """Decode latents to pixels. Latent frames from index ``observed`` on are padding."""
         stride = self._config.scale_factor_spatial
         tiling = self._tiling_for(z.shape[3] * stride, z.shape[4] * stride)
         return decode_tiles(self.backbone, z, tiling, observed=observed)

@@ -49,11 +49,11 @@ from pvvae.user_values import as_uint8, whole_number
 # --- The streaming state of tiles
 
 MAX_PAST_BYTES = 2**27
-"""Bytes of pasts that a CPU keeps in memory. Ours: a small network needs no file at 720p."""
+"""Bytes of streaming state kept in RAM on a CPU. Ours: a small network needs no file at 720p."""
 
 
 class TilePasts:
-    """A queue of pasts that overflows into a temporary file.
+    """A queue of the tiles' streaming states ("pasts"), which overflows into a temporary file.
 
     Together, the pasts of all tiles are larger than that of the whole picture, since tiles overlap.
     """
@@ -120,7 +120,7 @@ class TilePasts:
 
 
 def past_bytes(past: Any) -> int:
-    """The size of all tensors in a past."""
+    """The size in bytes of all tensors in a streaming state."""
     if isinstance(past, Tensor):
         return past.nbytes
     return sum(map(past_bytes, past)) if isinstance(past, tuple | list) else 0
@@ -131,7 +131,7 @@ def past_bytes(past: Any) -> int:
 Frames = NDArray[np.uint8]
 """(T, H, W, 3)."""
 MOST_TRIED_TOKENS = 10_000
-"""Ours: twice those of the paper's largest clips. Attention over more is slower than tiles are."""
+"""The most tokens to try untiled. Ours: twice the paper's largest clip; then tiles are faster."""
 
 
 class Borders(NamedTuple):
@@ -252,7 +252,7 @@ class Rebuilder:
         return recon
 
     def _tiles(self, parts: Tensor, *, before: TilePasts | None, after: TilePasts | None) -> Tensor:
-        """uint8 (B, 3, T, H, W) to pixels, continuing these tiles of the last chunk."""
+        """Reconstruct uint8 tiles (B, 3, T, H, W), continuing from the previous chunk's state."""
         x = to_pixels(parts.to(distributed.device()).movedim(1, -1))
         x = fill(self._vae, x, first=before is None)
         streams = is_streamed(self._vae, self._frames)
@@ -276,7 +276,7 @@ def helpful_tiling(vae: PredictiveVAE, sizes: Sizes, clip: Frames) -> Tiling | N
 
 
 def is_worth_a_trial(backbone: Backbone, shape: Sequence[int]) -> bool:
-    """Whether whole clips of these frames, height and width have few enough tokens to try them."""
+    """Whether a clip of ``shape`` (T, H, W) has few enough tokens to try it without tiles."""
     return math.prod(shape) <= MOST_TRIED_TOKENS * backbone.stride.time * backbone.stride.space**2
 
 
@@ -287,7 +287,7 @@ def is_streamed(vae: PredictiveVAE, frames: int) -> bool:
 
 @torch.no_grad()
 def check_streams(backbone: Backbone) -> None:
-    """Refuse a plugin whose halves stream something other than its ``encode`` and ``decode`` give.
+    """Refuse a plugin backbone whose streamed results differ from its ``encode`` or ``decode``.
 
     Raises:
         ConfigError: naming the method that streaming would bypass.
@@ -367,7 +367,7 @@ def through(vae: PredictiveVAE, clip: Frames, *, dropped: int = 0, seed: int = 0
 
 
 def fill(vae: PredictiveVAE, x: Tensor, *, first: bool = True) -> Tensor:
-    """``x`` (1, C, T, H, W) with its last frame, row and column repeated to what the VAE takes.
+    """Pad ``x`` (1, C, T, H, W) to a valid shape by repeating its last frame, row and column.
 
     ``first``: whether the video begins here, with a frame that is a group of its own.
     """

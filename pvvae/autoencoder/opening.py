@@ -28,7 +28,7 @@ def open_model(
     plugins: Sequence[str | Path] = (),
     variant: str | None = None,
 ) -> tuple[PredictiveVAE, AutoencoderConfig, PredictionFacts]:
-    """A VAE in float32, its config, and whether it predicts. ``Autoencoder`` has the arguments."""
+    """Load a float32 VAE, its config and whether it predicts. Arguments: see ``Autoencoder``."""
     codec.load_plugins({"plugins": [str(plugin) for plugin in plugins]})
     kind, path = resolve_vae(source)
     facts = None

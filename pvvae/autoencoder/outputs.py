@@ -27,7 +27,7 @@ class LatentDistribution:
         return self.logvar.exp()
 
     def sample(self, generator: torch.Generator | None = None) -> Tensor:
-        """Latents (B, c, t, h, w); noise is drawn where ``generator`` lives."""
+        """Sample latents (B, c, t, h, w). The noise is drawn on the device of ``generator``."""
         where = self.mean.device if generator is None else generator.device
         noise = torch.randn(self.mean.shape, generator=generator, device=where)
         return Posterior(self.mean, self.logvar).sample(noise.to(self.mean))
@@ -37,7 +37,7 @@ class LatentDistribution:
         return self.mean
 
     def kl(self) -> Tensor:
-        """Nats (B,) between each clip's latents and a standard normal, summed over all of them.
+        """Each clip's KL divergence (B,) from a standard normal, in nats, summed over its latents.
 
         The class of diffusers leaves one axis of a video's latents unsummed.
         """

@@ -25,7 +25,7 @@ from pvvae.pretrained.stored_facts import Sizes
 
 @dataclass(frozen=True, kw_only=True)
 class Tiling:
-    """How a picture is cut. A tile does not see beyond its edges, so seams remain, if faint."""
+    """The size and overlap of tiles. Each tile is processed alone, so faint seams remain."""
 
     size: int
     """Pixels of a tile along the height, and along the width unless ``width`` is given."""
@@ -139,9 +139,9 @@ class Tiles:
         return [x[..., rows, columns] for rows in self._rows for columns in self._columns]
 
     def blend(self, tiles: Iterable[Tensor]) -> Tensor:
-        """Tiles in the order of :meth:`split` -> (..., H, W).
+        """Blend tiles, given in the order of :meth:`split`, into one picture (..., H, W).
 
-        Weights of neighbours add up to one, so what they agree on comes out as it was.
+        The blending weights add up to one, so values on which tiles agree are unchanged.
         """
         return torch.cat(list(self.bands(tiles)), dim=-2)
 
@@ -155,14 +155,14 @@ class Tiles:
         return _faded(rows, self._rows, -2)
 
     def near_edges(self, distance: int) -> Tensor:
-        """Where a seam would be: bool (H, W), within ``distance`` pixels of an edge inside."""
+        """A mask (H, W) of possible seams: pixels within ``distance`` of an inner tile edge."""
         height, width = self._size
         rows = _near(self._rows, height, distance)
         return rows[:, None] | _near(self._columns, width, distance)
 
 
 def _faded(parts: Iterable[Tensor], spans: Sequence[slice], dim: int) -> Iterator[Tensor]:
-    """Parts that overlap along ``dim`` as pieces that do not; each fades in over the last."""
+    """Cross-fade parts that overlap along ``dim``, and yield consecutive pieces of the result."""
     ending: Tensor | None = None
     coming = iter(parts)
     for number, span in enumerate(spans, 1):
@@ -377,7 +377,7 @@ class TiledBackbone(Backbone):
 
     @property
     def streams(self) -> bool:
-        """False, because the halves' own ``stream`` would bypass the tiles."""
+        """False, because streaming through the encoder and decoder would bypass the tiles."""
         return False
 
     def look_back(self, frames: int) -> None:
@@ -429,7 +429,7 @@ def with_tile_key(
 
     Args:
         vae: the VAE, which is not changed.
-        source: what it was opened from.
+        source: the name or config from which the VAE was loaded.
         tile: a tile's edge in pixels, "trained" for the size of the training crops, or None.
         frame: height and width of the stage's clips.
         option: how the warning tells the user to turn tiles on.

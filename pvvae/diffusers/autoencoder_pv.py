@@ -34,7 +34,7 @@ class LatentGaussian(DiagonalGaussianDistribution):  # type: ignore[misc]
         super().__init__(torch.cat([mean, logvar], dim=1))
 
     def kl(self, other: DiagonalGaussianDistribution | None = None) -> Tensor:
-        """Nats (B,) between each clip's latents and ``other``, or a standard normal."""
+        """Each clip's KL divergence (B,) in nats from ``other``, or from a standard normal."""
         if other is None:
             each = self.mean.square() + self.var - 1.0 - self.logvar
         else:
@@ -44,7 +44,7 @@ class LatentGaussian(DiagonalGaussianDistribution):  # type: ignore[misc]
         return nats
 
     def nll(self, sample: Tensor, dims: tuple[int, ...] = (1, 2, 3, 4)) -> Tensor:
-        """Nats of a sample (B, c, t, h, w), summed over ``dims``."""
+        """The negative log-likelihood in nats of a sample (B, c, t, h, w), summed over ``dims``."""
         found: Tensor = super().nll(sample, dims)
         return found
 
@@ -116,7 +116,7 @@ class AutoencoderPV(PipelineAttributes, PublishedModel, ConfigMixin):  # type: i
         self.register_to_config(**codec.encode(config), **STAMP)
 
     def __getattr__(self, name: str) -> Any:
-        """Parts of the network first: ``backbone`` and ``pad`` are entries of the config too."""
+        """Prefer parameters and submodules to the config, which also has ``backbone``, ``pad``."""
         for kind in ("_parameters", "_modules"):
             if name in vars(self).get(kind, ()):
                 return vars(self)[kind][name]
@@ -129,7 +129,7 @@ class AutoencoderPV(PipelineAttributes, PublishedModel, ConfigMixin):  # type: i
 
     @property
     def description(self) -> AutoencoderConfig:
-        """The network and its latents, with types, as :attr:`Autoencoder.config` has them."""
+        """The config as a typed dataclass, the same as :attr:`Autoencoder.config`."""
         return self._config
 
     @property
@@ -162,7 +162,7 @@ class AutoencoderPV(PipelineAttributes, PublishedModel, ConfigMixin):  # type: i
             return_dict: whether to give the output class.
 
         Raises:
-            ValueError: for a shape that has no such latents, or a noise level, which is no input.
+            ValueError: if ``z`` has the wrong shape, or ``temb`` is a tensor (a noise level).
         """
         if isinstance(temb, Tensor):
             raise ValueError("temb: this decoder takes no noise level")
@@ -190,12 +190,12 @@ class AutoencoderPV(PipelineAttributes, PublishedModel, ConfigMixin):  # type: i
         Args:
             tile_size: a tile's edge in pixels, or its height and width.
             overlap: pixels that neighbours share.
-            strides: with these two, all four numbers are Wan's, in the order below.
-            wan: what Wan calls them: ``tile_sample_min_height``, ``tile_sample_min_width``,
+            strides: if given, the four positional arguments are read as Wan's, in the order below.
+            wan: Wan's keyword arguments: ``tile_sample_min_height``, ``tile_sample_min_width``,
                 ``tile_sample_stride_height``, ``tile_sample_stride_width``; tiles are square.
 
         Raises:
-            ValueError: for another argument, tiles that are not square, or what does not fit.
+            ValueError: for an unknown argument, tiles that are not square, or invalid sizes.
         """
         if isinstance(tile_size, tuple):
             if strides or any(value is not None for value in wan.values()):

@@ -26,14 +26,14 @@ Given = Path | Frames
 
 
 def given_images(images: Any) -> list[Given]:
-    """A beginning for each of ``images``: one image, or a batch of them."""
+    """Convert one image, or a batch of them, to a list of conditioning inputs."""
     if _is_list(images) or (isinstance(images, np.ndarray | Tensor) and images.ndim == 4):
         return [given for image in images for given in _one(image, key="image")]
     return _one(images, key="image")
 
 
 def given_videos(videos: Any, *, key: str = "video") -> list[Given]:
-    """A beginning for each of ``videos``: one video, which may be a list of frames, or a batch."""
+    """Convert one video (possibly a list of frames) or a batch to a list of conditioning inputs."""
     if _is_list(videos) and len(videos) and all(map(_is_frame, videos)):
         return _one(videos, key=key)
     if _is_list(videos) or (isinstance(videos, np.ndarray | Tensor) and videos.ndim == 5):
@@ -42,7 +42,7 @@ def given_videos(videos: Any, *, key: str = "video") -> list[Given]:
 
 
 def given_first(first: Any, *, group: int, from_end: bool) -> list[Given]:
-    """Like :func:`given_videos`, but images that cannot be a video's first groups are a batch."""
+    """Like :func:`given_videos`, but images too few or unequal in size for a video are a batch."""
     if not (_is_list(first) and len(first) > 1 and all(map(_is_frame, first))):
         return given_videos(first, key="first")
     frames = [_frames(image, key="first") for image in first]
@@ -74,7 +74,7 @@ def _animation(image: Image.Image) -> Path | None:
 
 
 def _one(value: Any, *, key: str) -> list[Given]:
-    """One beginning, or all the files of a folder."""
+    """Convert one value to a conditioning input, or a folder to one input for each media file."""
     if isinstance(value, Image.Image):
         value = _animation(value) or value
     if isinstance(value, str | Path):
@@ -112,7 +112,7 @@ def _frames(value: Any, *, key: str) -> Frames:
 
 
 def _as_its_file(image: Image.Image, *, key: str) -> Frames:
-    """The pixels (H, W, 3) that its file would give: upright, in sRGB, and on white."""
+    """Convert a PIL image to pixels (H, W, 3) as if read from a file: upright, sRGB, on white."""
     image.load()
     if image.mode == "F":
         raise ConfigError(f"{key}: an image of floats has no levels; convert it to RGB")
@@ -146,7 +146,7 @@ class Batch:
     def of(
         cls, lists: dict[str, int], noises: dict[str, int], *, num: int | None, repeats: int
     ) -> "Batch":
-        """From the lengths of the arguments that have an item for each prompt, or for each video.
+        """Infer the batch from the lengths of per-prompt (``lists``) and per-video arguments.
 
         Raises:
             ConfigError: if they do not fit together.
@@ -168,14 +168,14 @@ class Batch:
         return cls(num, repeats)
 
     def items(self, values: Sequence[str]) -> list[str] | None:
-        """The value of each video, if there is exactly one for each prompt."""
+        """Repeat per-prompt values for each video; None unless there is one for each prompt."""
         if len(values) * self.repeats != self.num:
             return None
         return [value for value in values for _ in range(self.repeats)]
 
 
 def texts_of(value: str | Sequence[str] | None) -> tuple[str, ...]:
-    """Prompts or classes, whether one was given, several or none."""
+    """Convert prompts or class names, given as a string, a sequence or None, to a tuple."""
     texts = (value,) if isinstance(value, str) else tuple(() if value is None else value)
     if wrong := [text for text in texts if not isinstance(text, str)]:
         raise ConfigError(f"classes and prompts must be strings, got {type(wrong[0]).__name__}")
@@ -183,7 +183,7 @@ def texts_of(value: str | Sequence[str] | None) -> tuple[str, ...]:
 
 
 def given_of(first: Any, image: Any, video: Any, *, group: int, from_end: bool) -> list[Given]:
-    """The beginnings of a call; none if it starts from noise."""
+    """The images or videos that a call continues; empty if it starts from noise."""
     stated = [value for value in (first, image, video) if value is not None]
     if len(stated) > 1:
         raise ConfigError("first, image and video: each names what to continue; give only one")

@@ -46,7 +46,7 @@ class PipelineConfig(FrozenDict):  # type: ignore[misc]
 
     @property
     def block_out_channels(self) -> tuple[int, ...]:
-        """One entry more than there are halvings of the picture, from which some read the stride.
+        """A dummy tuple of length log2(spatial stride) + 1, from which pipelines infer the stride.
 
         Only their number is read; the entries are the latents' channels.
         """
@@ -54,7 +54,7 @@ class PipelineConfig(FrozenDict):  # type: ignore[misc]
         return (self.latent_channels,) * (halvings + 1)
 
     def __eq__(self, other: object) -> bool:
-        """Whether both say the same of a VAE."""
+        """Whether both configs have equal entries, ignoring keys that start with ``_``."""
         return isinstance(other, Mapping) and _public(self) == _public(other)
 
     __hash__ = None  # type: ignore[assignment]
@@ -82,12 +82,12 @@ class PipelineAttributes:
 
     @property
     def temporal_compression_ratio(self) -> int:
-        """Frames of a latent group, but for the first, which is one frame."""
+        """Video frames per latent frame. The first latent frame covers only one."""
         return self._config.scale_factor_temporal
 
     @property
     def temperal_downsample(self) -> tuple[bool, ...]:
-        """For each halving of the picture whether time is halved too; diffusers spells it so.
+        """Whether each spatial downsampling also halves time. The misspelling is from diffusers.
 
         Pipelines of Wan and SkyReels compute the strides from it.
         """
@@ -99,7 +99,7 @@ class PipelineAttributes:
 
 
 def completed(given: Mapping[str, Any]) -> tuple[PredictiveVAE, AutoencoderConfig]:
-    """A fresh network and its description, from what a caller knows of it.
+    """Build an untrained VAE and its full config from a partial set of config entries.
 
     Args:
         given: values by key of ``config.json``; ``backbone`` is required, and the others

@@ -19,7 +19,7 @@ from pvvae.pretrained.generator_files import GeneratorFacts
 
 
 class DenoiserPV(ModelMixin, ConfigMixin):  # type: ignore[misc]
-    """The network, with a config that holds all that sampling needs to know of it."""
+    """A denoiser as a diffusers model, whose config holds all the settings for sampling."""
 
     _supports_gradient_checkpointing = True
 
@@ -68,7 +68,7 @@ class DenoiserPV(ModelMixin, ConfigMixin):  # type: ignore[misc]
 
     @property
     def facts(self) -> GeneratorFacts:
-        """The config, with types."""
+        """The config as a typed dataclass."""
         given = {field.name: self.config[field.name] for field in fields(GeneratorFacts)}
         return codec.decode(GeneratorFacts, {k: v for k, v in given.items() if v is not None})
 

@@ -58,7 +58,7 @@ SHARED_OUT = ("auto", "balanced", "balanced_low_0", "sequential")
 
 
 class CannotLoadError(ConfigError, OSError):
-    """A file that is not there or cannot be read: for callers of diffusers an OSError."""
+    """A model file is missing or unreadable. It is an OSError, as callers of diffusers expect."""
 
 
 class PublishedModel(Autoencoder, ModelMixin):  # type: ignore[misc]
@@ -86,7 +86,7 @@ class PublishedModel(Autoencoder, ModelMixin):  # type: ignore[misc]
             subfolder: the subfolder that holds the VAE.
             revision: a branch, tag or commit on the hub.
             variant: the variant of the weights, such as "fp16".
-            use_safetensors: False is refused; nothing else is read.
+            use_safetensors: must not be False, since only safetensors are read.
             output_loading_info: whether to return, beside the VAE, what diffusers says of the
                 loading.
             plugins: Python files that register a custom backbone.
@@ -114,7 +114,7 @@ class PublishedModel(Autoencoder, ModelMixin):  # type: ignore[misc]
 
     @classmethod
     def _locate(cls, name: str | Path, **options: Any) -> tuple[Any, dict[str, Any]]:
-        """The folder behind a name and facts that its config lacks, or else the opened model."""
+        """Resolve a name to a folder (or a loaded model) and any entries that its config lacks."""
         # A standalone export replaces this method, and so need not carry these modules.
         from pvvae.pretrained.box import pretrained_path, resolve_vae
         from pvvae.vae.predictor import boxed_facts
@@ -126,7 +126,7 @@ class PublishedModel(Autoencoder, ModelMixin):  # type: ignore[misc]
 
     @classmethod
     def _read(cls, found: Any, variant: str | None, arguments: dict[str, Any]) -> tuple[Any, Any]:
-        """The model of what :meth:`_locate` found, and what diffusers says of the loading."""
+        """Load the result of :meth:`_locate`, and return it with diffusers' loading info."""
         dtype = arguments.pop("dtype", None) or arguments.get("torch_dtype") or torch.float32
         is_plain = isinstance(dtype, torch.dtype) and not arguments.get("device_map")
         info: Any = {f"{kind}_keys": [] for kind in ("missing", "unexpected", "mismatched")}
@@ -316,7 +316,7 @@ def check_complete(info: Mapping[str, Any], where: str | Path) -> None:
     Weights of the wrong shape have already raised an error in diffusers.
 
     Args:
-        info: what diffusers says of the loading.
+        info: the loading info that diffusers returns.
         where: the source of the weights, for the message.
 
     Raises:
@@ -332,5 +332,5 @@ def check_complete(info: Mapping[str, Any], where: str | Path) -> None:
 
 
 def present(network: nn.Module) -> dict[str, Tensor]:
-    """Weights that are in memory, and not left on a disk."""
+    """The network's weights that are in memory, leaving out those offloaded to disk."""
     return {name: weight for name, weight in network.state_dict().items() if not weight.is_meta}

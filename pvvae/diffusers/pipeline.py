@@ -55,7 +55,7 @@ class PVPipelineOutput(BaseOutput):  # type: ignore[misc]
     frames: Any
     """The videos, as ``output_type`` asks."""
     classes: list[str]
-    """The class of each; empty where it has none."""
+    """The class name of each video; an empty string for a video without a class."""
     fps: float
     """Frames a second of the training clips."""
 
@@ -349,7 +349,7 @@ class PVPipeline(DiffusionPipeline):  # type: ignore[misc]
         frames: int,
         known: int,
     ) -> Frames | Tensor:
-        """Levels (B, T, H, W, 3) of all samples, or their latents if ``generation`` keeps them."""
+        """Generate all videos as uint8 (B, T, H, W, 3), or latents if ``generation`` keeps them."""
         size = num if generation.callback else min(num, BATCH)  # a callback sees the whole batch
         if generation.kept is None:
             generation.check_memory(size, frames=frames, remedy="num_videos")
@@ -418,7 +418,7 @@ class _CalledGeneration(Generation):
 
 
 class _ThroughVAE:
-    """What sampling needs of a backbone, with the tiling, precision and offloading of ``vae``."""
+    """Adapts ``vae`` to the sampler's backbone interface, with its tiling, dtype and offloading."""
 
     def __init__(self, vae: AutoencoderPV) -> None:
         self._vae, self.stride = vae, vae.backbone.stride
@@ -433,7 +433,7 @@ class _ThroughVAE:
 
 
 def _unheard(_share: float) -> None:
-    """The progress bar counts videos, not steps."""
+    """Ignore the sampler's progress, since the progress bar counts videos and not steps."""
 
 
 def _as(output_type: str, videos: Frames) -> Any:

@@ -117,7 +117,7 @@ class VideoDistance:
 class FVD:
     """FVD and KVD between two sets of clips: over all clips at once, not averaged over batches.
 
-    Of a clip its 400 features are kept, 1.6 kB, and no pixel. I3D takes one clip at a time and the
+    Only each clip's 400 features (1.6 kB) are kept. I3D takes one clip at a time and the
     features are sorted before anything is summed, so the same clips give the same bits in batches
     of any size, in any order, from any number of processes.
     """
@@ -176,10 +176,10 @@ class FVD:
         return features
 
     def features_of(self, clips: Tensor) -> Tensor:
-        """Features (N, 400) of clips that are not added.
+        """Compute the I3D features (N, 400) of clips without adding them to either set.
 
-        I3D takes as many clips at once as have the pixels of one at its own size. So from half that
-        side down, which is several times as fast, the last bits depend on the batch.
+        Each I3D batch has at most the pixels of one 224x224 clip. With a ``side`` of 112 or
+        less, which is several times as fast, the last bits therefore depend on the batch.
 
         Raises:
             ConfigError: for clips that I3D cannot see, or of another size than those before.
@@ -224,7 +224,7 @@ class FVD:
         return wanted or frames
 
     def collected(self, *, real: bool) -> Tensor:
-        """All features (N, 400) of one side, in the order they came."""
+        """All features (N, 400) of the real or the generated clips, in the order of arrival."""
         return torch.cat([torch.empty(0, NUM_FEATURES), *self.features[real]])
 
     def compute(self, *, paired: bool = False, seed: int = 0) -> VideoDistance:
@@ -232,7 +232,7 @@ class FVD:
 
         Args:
             paired: whether generated clip i is a reconstruction of real clip i (rFVD).
-            seed: which halves the floor compares and which clips intervals leave out; 0 is ours.
+            seed: the seed of the noise floor's split and of the jackknife's blocks; we use 0.
 
         Raises:
             ConfigError: if a side has fewer than two clips, or sides that are paired differ.
@@ -268,7 +268,7 @@ class FVD:
         return real[order], generated[order]
 
     def protocol(self) -> dict[str, str | int | list[int]]:
-        """Exactly what is compared, for the result file."""
+        """The settings that define this FVD and KVD, for results.json."""
         return {
             "features": "400 logits of I3D (tf.hub deepmind/i3d-kinetics-400/1), mean over time",
             "weights_sha256": I3D_KINETICS.sha256,
@@ -286,7 +286,7 @@ class FVD:
 
 
 def _notes(real: Tensor, generated: Tensor) -> list[str]:
-    """What makes a distance between these features (N, 400) hard to read."""
+    """Warnings to show with the FVD of features (N, 400): too few clips, or identical ones."""
     notes = []
     fewest = min(len(real), len(generated))
     if fewest < NUM_FEATURES:
@@ -389,7 +389,7 @@ class KnownFeatures(FeatureCache):
     """The cache of I3D's features."""
 
     def __init__(self, videos: FVD, *, folder: Path | None, device: torch.device) -> None:
-        """``videos`` measures what is not in ``folder``, on ``device``."""
+        """Features that are not yet in ``folder`` are computed by ``videos`` on ``device``."""
         how = (
             CACHE_VERSION,
             videos.weights_digest(),

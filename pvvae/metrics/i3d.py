@@ -97,7 +97,7 @@ def _along_axes(matrices: Sequence[Tensor], x: Tensor) -> Tensor:
 # --- The network
 
 MIN_FRAMES = 9
-"""Fewest frames that reach the last pooling: time is divided by 8, rounding up; that pools 2."""
+"""The shortest clip for I3D: it divides time by 8, rounding up, and then pools over 2 steps."""
 
 NUM_FEATURES = 400
 """Kinetics-400 classes; FVD compares the logits."""
@@ -106,7 +106,7 @@ SIDE = 224
 """Pixels the released network was trained on, and the side every FVD implementation resizes to."""
 
 Side = Annotated[int, Range(32, SIDE)]
-"""A side at which I3D can see frames: it divides them by 32."""
+"""A valid input resolution for I3D, which downsamples frames by 32."""
 
 _VARIANCE_FLOOR = 1e-3
 """Epsilon of the released network's batch normalisation (Sonnet's default)."""
@@ -183,7 +183,7 @@ class I3D(nn.Module):
 
 
 def check_clips(clips: Tensor) -> None:
-    """Refuse what FVD is not defined on.
+    """Check that the clips are valid inputs for I3D.
 
     Raises:
         ConfigError: if the clips are not (N, T, H, W, 3) uint8 with T >= ``MIN_FRAMES``.
@@ -253,7 +253,7 @@ class _Conv(nn.Module):
         return y.view(*cells.shape[:4], -1).movedim(-1, 1)
 
     def _by_winograd(self, x: Tensor, before: list[int]) -> Tensor:
-        """The convolution as one of stride 1 over cubes of ``stride`` pixels a side."""
+        """Apply Winograd's convolution, after folding the stride into channels (space-to-depth)."""
         cubes = _cubes(x, self.stride, before=[zeros % self.stride for zeros in before])
         tile = (3 if cubes.shape[1] % 4 else 4, 4, 4)  # 17 frames have become 9 or 5
         if self._winograd is None or self._winograd.tile != tile:

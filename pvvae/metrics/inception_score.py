@@ -29,8 +29,8 @@ from pvvae.metrics.results import Value
 # --- The score
 
 SPLITS, SHUFFLE = 10, 42
-"""StyleGAN-V's, which Latte and those after it took over: ``RandomState(42)`` shuffles, then ten
-parts. TGANv2 takes all clips at once."""
+"""The number of splits and the ``RandomState`` seed of the shuffle, as in StyleGAN-V, Latte and
+later work. TGANv2 takes all clips at once."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -38,7 +38,7 @@ class Classifier:
     """A classifier over whose classes the score is computed."""
 
     metric: str
-    """Name of the score of ten splits; that of a single one has ``_one_split`` behind it."""
+    """The name of the ten-split score. The single-split score adds the suffix ``_one_split``."""
     classes: int
     logits: str
     """Which network gives the logits, and of which frames; results.json repeats it."""
@@ -84,7 +84,7 @@ def split_scores(probabilities: Tensor, *, splits: int = SPLITS) -> list[float]:
 
 
 class InceptionScore:
-    """IS of many clips under both rules; the same bits in any order and any batches."""
+    """Accumulates the Inception Score for ten splits and one, independent of order and batching."""
 
     def __init__(self, classifier: Classifier) -> None:
         self.classifier = classifier
@@ -108,8 +108,8 @@ class InceptionScore:
     def compute(self, *, seed: int = 0) -> dict[str, Value]:
         """For results.json: the score of ten splits, and of one under ``…_one_split``.
 
-        Intervals: of ten splits, Student's over the ten, which share no clip; of one, the
-        jackknife's, whose blocks depend on ``seed``.
+        The ten disjoint splits give a Student's t interval. The single split has a
+        jackknife interval, whose blocks depend on ``seed``.
 
         Raises:
             ConfigError: with fewer than two clips.
@@ -148,7 +148,7 @@ class InceptionScore:
         )
 
     def protocol(self) -> dict[str, str | int | dict[str, str]]:
-        """Exactly what is computed, for the result file."""
+        """The settings that define this Inception Score, for results.json."""
         return {
             "logits": self.classifier.logits,
             "weights_sha256": dict(self.classifier.weights),
@@ -182,7 +182,7 @@ _CONVOLUTIONS: tuple[tuple[str, ...], ...] = (
     ("conv4a", "conv4b"),
     ("conv5a", "conv5b"),
 )
-"""Between poolings; all 3x3x3."""
+"""The names of C3D's convolutions, all 3x3x3, grouped by the pooling that follows them."""
 
 _HEADS = ("fc6", "fc7", "fc8")
 
@@ -214,7 +214,7 @@ class C3D(nn.Module):
         self.shift: Tensor
         digests = {"c3d_ucf101": file_digest(weights), "c3d_mean": file_digest(cube)}
         self.classifier = replace(C3D_CLASSIFIER, weights=digests)
-        """For ``InceptionScore``; no digest is published to hold these against."""
+        """Describes C3D to ``InceptionScore``. No checksums are published to verify its files."""
         self.eval()
 
     @torch.inference_mode()
@@ -252,7 +252,7 @@ class C3D(nn.Module):
 
 
 def preprocess(clips: Tensor) -> Tensor:
-    """(N, T, H, W, 3), uint8, to (N, 3, T, 112, 112): BGR times 128, corners on corners."""
+    """Resize uint8 (N, T, H, W, 3) to BGR (N, 3, T, 112, 112) in [-128, 128], aligning corners."""
     x = clips.flip(-1).float() / 127.5 - 1.0
     frames = rearrange(x * 128.0, "n t h w c -> (n t) c h w")
     frames = F.interpolate(frames, size=(_SIDE, _SIDE), mode="bilinear", align_corners=True)
@@ -301,7 +301,7 @@ def _check_widths(arrays: dict[str, np.ndarray], path: Path) -> None:
 
 
 def _square(mean: Tensor, path: Path) -> Tensor:
-    """(3, 16, 112, 112) out of the mean cube (3, 16, 128, 171)."""
+    """Crop C3D's mean clip (3, 16, 128, 171) to the input size (3, 16, 112, 112)."""
     if mean.shape[-3:] != (NUM_FRAMES, 128, 171):
         raise ConfigError(f"{path}: mean must be (3, 16, 128, 171), got {tuple(mean.shape)}")
     part = slice(_MARGIN, _MARGIN + _SIDE)

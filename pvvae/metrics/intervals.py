@@ -25,10 +25,11 @@ from torch import Tensor
 from pvvae import seeding
 
 RESAMPLES = 2000
-"""Efron and Tibshirani, "An Introduction to the Bootstrap" (1993), section 13.3: 1,000 or more."""
+"""The number of bootstrap resamples. Efron and Tibshirani, "An Introduction to the Bootstrap"
+(1993), section 13.3, recommend 1,000 or more."""
 
 AT_ONCE = 100_000
-"""Values that are drawn at once; ours, a megabyte."""
+"""How many values the bootstrap resamples at once. Ours: about a megabyte."""
 
 LEVEL = 0.95
 """Confidence level of every interval that is reported."""
@@ -56,7 +57,7 @@ def mean_interval(values: Tensor | ArrayLike, *, seed: int) -> ConfidenceInterva
 
 
 BLOCKS = 20
-"""Ours: nineteen degrees of freedom widen the interval by 7%; FVD at 2,048 clips takes seconds."""
+"""Jackknife blocks. Ours: 20 widen the interval by 7%, and FVD at 2,048 clips takes seconds."""
 
 
 def median_interval(values: ArrayLike) -> ConfidenceInterval | None:
@@ -91,7 +92,7 @@ def jackknife_interval(
 
     Returns:
         None with fewer than three clips in a set, since at least two must remain; or where
-        some clips alone decide whether there is a value at all.
+        leaving out a block makes the statistic NaN or infinite.
     """
     blocks = min(BLOCKS, *map(len, sets))
     if blocks < 3:

@@ -38,7 +38,7 @@ def latent_distance(z: Tensor) -> Tensor:
 
 @dataclass(frozen=True, kw_only=True)
 class Distances:
-    """What ``LatentDistance`` found; lists are over intervals k = 1..t - 1."""
+    """Latent temporal distances (LTD). The lists have one entry for each interval k = 1..t - 1."""
 
     raw: list[float]
     """LTD(k): mean over clips."""
@@ -56,7 +56,7 @@ class Distances:
 
 
 class LatentDistance:
-    """LTD over many clips; the same bits under any split over batches."""
+    """Accumulates the latent temporal distance over clips. Batching does not change the result."""
 
     def __init__(self) -> None:
         self.clips: list[NDArray[np.float64]] = []
@@ -84,7 +84,7 @@ class LatentDistance:
         self.clips.extend(rows)
 
     def compute(self) -> Distances:
-        """Both curves of Figure 5.
+        """The raw and normalised distances of all clips so far, as plotted in Figure 5.
 
         Raises:
             ConfigError: if there were no clips.
@@ -122,7 +122,7 @@ def effective_rank(eigenvalues: Tensor) -> float:
 
 
 def spectrum_facts(eigenvalues: Tensor) -> dict[str, Any]:
-    """What is said of a spectrum (n,): effective rank, condition, share of the largest tenth.
+    """Summarise eigenvalues (n,): effective rank, condition number, share of the largest tenth.
 
     ``condition`` is None where the smallest eigenvalue is 0.
     """
@@ -153,7 +153,7 @@ def time_energy(z: Tensor) -> Energy:
 
 
 def energy_beyond(energy: Energy, rho: float) -> float:
-    """Energy at frequencies u + v > rho (h - 1 + w - 1); over the whole, that is SEC.
+    """The energy at frequencies u + v > rho (h - 1 + w - 1). Its share of the total is the SEC.
 
     SEC of "Diffusing in the Right Space", Eq. 7 to 9: there .40 for a plain VAE's latents at rho =
     .25, .04 for good ones.

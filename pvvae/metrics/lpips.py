@@ -25,7 +25,7 @@ class LpipsNetwork:
 
     source: WeightFile
     convolutions: str
-    """Where its convolutions lie in the packaged tree."""
+    """The name prefix of its convolutions in the packaged weights."""
     min_side: int
     """The smallest frame side, in pixels, that survives its poolings."""
 
@@ -71,9 +71,9 @@ class LPIPS(nn.Module):
         return values
 
     def _of_clip(self, recon: Tensor, x: Tensor) -> Tensor:
-        """(T,), float64, of one clip (3, T, H, W).
+        """The LPIPS (T,), in float64, of each frame of one clip (3, T, H, W).
 
-        Never frames of two clips at once: kernels round differently for batches of other sizes, and
+        Clips never share a batch, because kernels round differently at other batch sizes, and
         a clip's values would depend on its neighbours.
         """
         pairs = zip(*(torch.split(_frames(clip), self.chunk) for clip in (recon, x)), strict=True)
@@ -88,7 +88,7 @@ def lpips_network(
     Args:
         net: "alex" or "vgg".
         file: the trunk's weights, if not from the installed package.
-        spatial: whether it answers with a map instead of its mean.
+        spatial: whether the network returns a spatial map of distances instead of their mean.
         empty: leave it on the meta device, without weights.
 
     Raises:
@@ -150,7 +150,7 @@ def check_frames(recon: Tensor, x: Tensor, *, min_side: int) -> None:
 
 
 def check_side(net: str, *, height: int, width: int, where: str) -> None:
-    """Refuse a size of frames that is too small for a trunk, before there are any.
+    """Check in advance that frames of this size are large enough for the LPIPS network ``net``.
 
     Raises:
         ConfigError: that begins with ``where``.

@@ -32,7 +32,7 @@ FEATURES_PROTOCOL = (
 
 
 def motion_features(clip: Tensor) -> Tensor:
-    """Features (1, 64) of a clip (1, T, H, W, 3), uint8, of at least three frames."""
+    """Optical flow histograms (1, 64) of a uint8 clip (1, T, H, W, 3) of at least three frames."""
     grey, search = grey_frames(clip[0]), flow_search()
     flows = [search.calc(a, b, np.zeros((SIDE, SIDE, 2), np.float32)) for a, b in pairwise(grey)]
     velocity = torch.from_numpy(np.stack(flows))
@@ -56,7 +56,7 @@ def flow_search() -> cv2.DISOpticalFlow:
 
 
 def _histograms(field: Tensor) -> Tensor:
-    """Mean weight in each cell and direction of vectors (T, H, W, 2)."""
+    """Direction histograms of vectors (T, H, W, 2) in each grid cell, weighted by log length."""
     x, y = field.unbind(-1)
     direction = (torch.atan2(y, x) * DIRECTIONS / (2 * torch.pi)).round().long() % DIRECTIONS
     part = torch.arange(SIDE) * CELLS // SIDE
@@ -73,7 +73,7 @@ def pooled_ratio(rows: Tensor, *, seed: int) -> Value | None:
     """The sum of column 0 of ``rows`` (clips, K) over the smallest sum of another column.
 
     Returns:
-        With a 95% interval where there are clips enough; None if that smallest sum is 0.
+        The ratio, with a 95% interval if there are enough clips; None if the denominator is 0.
     """
     value = _ratio(rows)
     if not math.isfinite(value):
@@ -123,7 +123,7 @@ def future_flow_errors(predicted: Tensor, truth: Tensor) -> Tensor | None:
 
 
 def motion_explained(errors: Tensor, *, seed: int) -> Value:
-    """The score of the rows (N, 2) of :func:`flow_errors`, with its interval over clips."""
+    """1 - endpoint error / true flow length, from :func:`flow_errors` (N, 2), with an interval."""
     ratio = pooled_ratio(errors, seed=seed)
     if ratio is None or ratio.value is None:
         return Value(value=None, note="nothing moves in these clips; set camera_motion=1")

@@ -34,7 +34,7 @@ class Curve:
     worst: int
     """Which frame is worst on average, from 0."""
     first: float
-    """Frame 0, a group of its own."""
+    """The mean at frame 0, which is encoded as a group of its own."""
     openings: float | None
     """Mean over the first frames of later groups: 1, 5, 9, ... in groups of 4. None without any."""
     others: float | None
@@ -60,15 +60,15 @@ class Curve:
 def curve_of(
     clips: Sequence[NDArray[np.float64]], *, group: int = GROUP, larger_is_better: bool
 ) -> Curve:
-    """The curve of clips with one value a frame, of any lengths.
+    """Average a per-frame metric over clips at each frame index. Clips may differ in length.
 
     Args:
-        clips: (T,) each.
+        clips: the metric's values (T,) for each clip.
         group: frames of a group after the first frame.
         larger_is_better: true for PSNR and SSIM, false for LPIPS; it decides which frame is worst.
 
     Raises:
-        ConfigError: if there are no frames, or groups of none.
+        ConfigError: if there are no frames, or ``group`` is less than 1.
     """
     if group < 1:
         raise ConfigError(f"a group must have 1 frame or more, got {group}")
@@ -91,7 +91,7 @@ def curve_of(
 # --- Means over frames and clips
 
 FrameMeasure = Callable[[Tensor, Tensor], Tensor]
-"""Clips (B, 3, T, H, W) twice to (B, T): ``frame_psnr``, ``frame_ssim`` or an ``LPIPS()``."""
+"""Compares two batches (B, 3, T, H, W), giving (B, T): ``frame_psnr``, ``frame_ssim``, LPIPS."""
 
 
 class PerFrame:
@@ -174,7 +174,7 @@ class PerFrame:
         return curve_of(self.clips, group=group, larger_is_better=larger_is_better)
 
     def _parts(self) -> dict[str, list[float]]:
-        """By kind of frame, the mean of every clip that has any."""
+        """Each clip's mean over all, observed and predicted frames, if it has such frames."""
         pairs = list(zip(self.clips, self.observed, strict=True))
         return {
             "all": _means(clip for clip, _ in pairs),

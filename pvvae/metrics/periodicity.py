@@ -30,7 +30,7 @@ class Fit:
     """A periodic pattern that was fitted to an image."""
 
     periods: tuple[float, float]
-    """From top to bottom, and from left to right; 0 along an axis of length 1."""
+    """The vertical and horizontal period in pixels; 0 along an axis of length 1."""
     pattern: Floats
     """(C, H, W)."""
     power: Floats
@@ -61,7 +61,7 @@ def candidates(image: Floats, *, least_score: float, least_power: float) -> list
 
 
 def fine_pattern(image: Floats) -> Fit | None:
-    """The best pattern with a whole period in the image's steps, where blotches hardly show."""
+    """Find a pattern of integer period from pixel differences, which suppress smooth blotches."""
     steps = np.diff(image, axis=2)
     steps = np.diff(steps, axis=1) if image.shape[1] > 1 else steps
     _, height, width = steps.shape
@@ -73,7 +73,7 @@ def fine_pattern(image: Floats) -> Fit | None:
 
 
 def folded(image: Floats, periods: tuple[int, int]) -> Fit:
-    """The mean of all repeats.
+    """Fit a pattern with the given periods by averaging all its repeats in the image.
 
     Its power is the mean product of repeats that share neither rows nor columns, which is 0 on
     average for noise, and also for a single line.
@@ -117,7 +117,7 @@ def _same_phase(length: int, period: int) -> Floats:
 
 @lru_cache(maxsize=16)
 def _combs(length: int) -> tuple[Floats, Floats, Floats]:
-    """The periods (P,), the lags that are their multiples (P, 2 * length), and pairs at those."""
+    """Candidate periods (P,), masks (P, 2 * length) of their multiples, and pixel pairs in each."""
     if length == 1:
         return np.zeros(1), np.ones((1, 1), np.float32), np.ones(1)
     periods = np.arange(2, min(length // 2, LONGEST_PERIOD) + 1)
@@ -187,7 +187,7 @@ def _refined(image: Floats, frequencies: tuple[float, float]) -> tuple[float, fl
 
 
 def column_means(array: Floats) -> Floats:
-    """(..., H, W, N) to (..., 1, W, N). A product is several times faster than ``mean`` here."""
+    """Average (..., H, W, N) to (..., 1, W, N) by a product, several times faster than ``mean``."""
     *before, height, width, count = array.shape
     if not array.flags.c_contiguous and array.swapaxes(-3, -2).flags.c_contiguous:
         return row_means(array.swapaxes(-3, -2)).swapaxes(-3, -2)
@@ -196,7 +196,7 @@ def column_means(array: Floats) -> Floats:
 
 
 def row_means(array: Floats) -> Floats:
-    """(..., H, W, N) to (..., H, 1, N)."""
+    """Average over the width: (..., H, W, N) to (..., H, 1, N)."""
     return np.asarray(np.full((1, array.shape[-2]), 1 / array.shape[-2], array.dtype) @ array)
 
 
@@ -222,7 +222,7 @@ class Cycle:
 
     @property
     def range(self) -> float:
-        """Highest minus lowest position, in the channel where that is largest."""
+        """The cycle's peak-to-peak amplitude, in the channel where it is largest."""
         return float(np.ptp(self.means, axis=0).max())
 
     def share_in(self, series: Floats) -> float:
@@ -286,7 +286,7 @@ CELL_PATTERN = "cell_pattern"
 
 
 def cheap_measures(source: Frames, recon: Frames, *, group: int, cell: int) -> dict[str, float]:
-    """Measures of one clip (T, H, W, 3) at the VAE's own strides; no other period is sought.
+    """Measure grid and flicker artefacts of a clip (T, H, W, 3), only at the VAE's own strides.
 
     Which measures there are depends only on the clip's shape. Average them over clips, and then
     call :func:`as_logged`.
@@ -308,5 +308,5 @@ def cheap_measures(source: Frames, recon: Frames, *, group: int, cell: int) -> d
 
 
 def as_logged(means: Mapping[str, float]) -> dict[str, float]:
-    """The means over clips, with the root of the pattern's mean square."""
+    """Prepare mean artefact measures for logging: ``cell_pattern`` becomes a root mean square."""
     return {k: math.sqrt(max(v, 0.0)) if k == CELL_PATTERN else v for k, v in means.items()}

@@ -56,7 +56,7 @@ def inflation(psnrs: Sequence[Tensor], flat: Sequence[Tensor], *, seed: int = 0)
     """The PSNR without flat or exact frames, with a note that says so; None if they add little.
 
     Args:
-        psnrs: (T,) of each clip.
+        psnrs: the per-frame PSNRs (T,) of each clip.
         flat: :func:`flat_frames` of each clip's source.
         seed: the seed of the interval.
     """
@@ -85,7 +85,7 @@ def with_inflation(
     key: str = "psnr",
     frames: slice = np.s_[:],
 ) -> dict[str, Value]:
-    """The metric ``name`` with a note, and its value without flat or exact frames; or nothing.
+    """If flat or exact frames inflate the PSNR ``name``, return it with a note, and without them.
 
     Each row has a clip's PSNRs (1, T) under ``key``. Rows of earlier releases lack ``flat`` (T,).
     """
@@ -104,7 +104,7 @@ _WINDOW, _SIGMA = 11, 1.5  # Wang et al., "Image Quality Assessment" (2004), sec
 _C1, _C2 = 0.01**2, 0.03**2  # its K1 and K2, for pixels of range 1
 
 _CHUNK = 12
-"""Planes at a time; ours: about 100 MB of float64 at 256 x 256."""
+"""Image planes per batch of SSIM. Ours: about 100 MB of float64 at 256 x 256."""
 
 
 def frame_ssim(recon: Tensor, x: Tensor) -> Tensor:

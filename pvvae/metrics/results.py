@@ -26,12 +26,12 @@ PACKAGES = ("torch", "numpy", "lpips")
 
 @dataclass(frozen=True, kw_only=True)
 class Value:
-    """One number."""
+    """A metric's value, with an optional confidence interval and note."""
 
     value: float | None
     """None where the metric is not defined."""
     interval: tuple[float, float] | None = None
-    """95%, over clips: of means by a bootstrap, of distances by a jackknife; None with too few."""
+    """The 95% interval over clips (bootstrap for means, else jackknife); None with too few."""
     note: str | None = None
     """A caveat to show beside it, such as a warning about the number of clips."""
 
@@ -47,20 +47,20 @@ class Value:
 
 @dataclass(frozen=True, kw_only=True)
 class Results:
-    """One evaluation."""
+    """The metrics of one evaluation, with the protocol, seeds and weights that produced them."""
 
     metrics: Mapping[str, Value]
     protocol: Mapping[str, Any]
     """Every setting that affects a value, apart from the model, as plain data nested by metric."""
     counts: Mapping[str, int]
-    """Clips of each kind."""
+    """The number of clips of each kind."""
     seeds: Mapping[str, int] = field(default_factory=dict)
     weights: Mapping[str, str] = field(default_factory=dict)
     """SHA-256 of the weights of each network that a metric uses, by name."""
     facts: Mapping[str, Any] = field(default_factory=dict)
-    """What else the report shows; keys stand beside ``metrics``."""
+    """Other data for the report, stored at the top level of results.json."""
     times: Mapping[str, float] = field(default_factory=dict)
-    """What depends on the clock."""
+    """Measurements that vary from run to run, such as speed and memory."""
 
     def plain(self) -> dict[str, Any]:
         """These results as the content of results.json."""
@@ -93,7 +93,7 @@ def protocol_hash(protocol: Mapping[str, Any]) -> str:
 
 
 def protocol_differences(one: Mapping[str, Any], other: Mapping[str, Any]) -> list[str]:
-    """Lines ``key: a against b``; what only one of them measured is no difference.
+    """List the settings in which two protocols differ, as lines ``key: a against b``.
 
     A metric's part of the protocol is a mapping under its name: where one side lacks a mapping, it
     did not measure that, and nothing is compared.

@@ -51,7 +51,7 @@ class ScoreEntry:
 
     @property
     def study_label(self) -> str:
-        """Label that needs no table around it."""
+        """The full label, for use without a table's group heading."""
         return self.in_study or f"{self.group} {self.label}".strip()
 
 
@@ -114,7 +114,7 @@ ARTEFACTS: Mapping[str, ScoreEntry] = {
     "tile_seam": replace(_LEVELS, label="Seams of tiles"),
     "chunk_seam": replace(_LEVELS, label="Seams of chunks"),
 }
-"""Measures of docs/artefacts.md. Each has a twin of the source video, named ``source_...``."""
+"""The measures of docs/artefacts.md. Each is also taken of the source, as ``source_...``."""
 
 
 def _exact(label: str, unit: str, better: Better | None) -> ScoreEntry:
@@ -294,7 +294,7 @@ def score_entry(value: str, *, held_out: bool = False) -> ScoreEntry | None:
     """The catalogue's entry for a score; None if it has none.
 
     Args:
-        value: a key of ``SCORES`` or of ``HELD_OUT``, or ``WHO_SCORE`` of a probe.
+        value: a key of ``SCORES`` or ``HELD_OUT``, or a probe's score such as ``probe_epe``.
         held_out: whether it is read in metrics.jsonl instead.
     """
     if held_out and value in HELD_OUT:

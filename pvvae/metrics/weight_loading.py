@@ -51,7 +51,7 @@ class ArrayUnpickler(pickle.Unpickler):
     """Reads trees of numpy arrays; every other global is refused."""
 
     def __init__(self, stream: BinaryIO, *, what: str) -> None:
-        """Say in errors that ``what`` was read."""
+        """Read from ``stream``; ``what`` names its content in error messages."""
         super().__init__(stream)
         self._what = what
         array = np.empty(0)
@@ -78,7 +78,7 @@ class ArrayUnpickler(pickle.Unpickler):
 
 
 def _in_latin1(text: str, encoding: str) -> bytes:
-    """Bytes as pickles before protocol 3 hold them; no codec that could unpack anything.
+    """Restore bytes from a pickle before protocol 3. Other codecs could unpack data, so they fail.
 
     Raises:
         ConfigError: for another encoding.
@@ -219,7 +219,7 @@ I3D_UNITS = (
     ),
 )
 LPIPS_TRUNKS = {"alex": ("AlexNet_0", 5), "vgg": ("VGG16_0", 13)}
-"""Our prefix and the number of convolutions."""
+"""For each LPIPS network, the prefix of our tensor names and the number of convolutions."""
 
 
 def renamed(state: Mapping[str, Tensor], network: str) -> dict[str, Tensor]:
@@ -358,7 +358,7 @@ def fetch(source: Download, *, cache: Path | None = None) -> Path:
 
 
 def store(source: WeightFile | Download, folder: Path) -> None:
-    """Make ``folder`` hold ``source``, for a machine that has nothing else.
+    """Put the weights of ``source`` into ``folder``, for use on an offline machine.
 
     Raises:
         ConfigError: if the weights cannot be had, or the folder cannot be written.
@@ -452,7 +452,7 @@ def content_digest(tensors: Mapping[str, Tensor]) -> str:
 
 
 def _read_named(path: Path, *, source: WeightFile) -> dict[str, Tensor]:
-    """The file a user names, by its kind."""
+    """Read and verify a weight file, which may be packaged, published or a converted copy."""
     if not path.is_file():
         raise ConfigError(f"{path}: no such file; it should be a copy of {source.path}")
     digest = file_digest(path)

@@ -35,7 +35,7 @@ def fit_crops(batches: Iterable[Tensor], backbone: Backbone) -> list[Tensor]:
 
 
 def write_baseline(run: Path, *, like: Backbone, clips: Sequence[Tensor]) -> None:
-    """Fit the baseline of ``like`` to ``clips`` and store it in ``run``."""
+    """Fit a PCA with the latent shape of ``like`` to ``clips``, and store it in ``run``."""
     time, space = like.stride
     channels = min(like.latent_channels, 3 * time * space**2)
     config = registry.lookup(BackboneConfig, "pca")(latent_channels=channels, stride=(time, space))

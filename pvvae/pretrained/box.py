@@ -41,17 +41,17 @@ FORMAT = "pvvae-box-1"
 """This changes when older boxes can no longer be read."""
 LATTE, WEIGHTS = "latte.json", "denoiser.safetensors"
 SHIPPED = Path(__file__).parent / "models"
-"""Where the project's own box lies."""
+"""The folder of the box, that is, of the small models bundled with the package."""
 LAPPED = "lapped"
-"""Folder, within that one, of the box of lapped networks."""
+"""The subfolder of ``SHIPPED`` that holds the lapped networks."""
 TOY = "toy"
-"""Likewise, the folder of the networks that learned synthetic worlds."""
+"""The subfolder of ``SHIPPED`` that holds the networks trained on synthetic videos."""
 PREFIX, HUB = "box:", "hub:"
 
 
 @dataclass(frozen=True, kw_only=True)
 class BoxedVAE:
-    """One VAE of a box."""
+    """The entry of a bundled VAE in ``box.json``."""
 
     label: str
     """Its name in reports."""
@@ -65,7 +65,7 @@ class BoxedVAE:
 
 @dataclass(frozen=True, kw_only=True)
 class BoxedLatte:
-    """One Latte of a box."""
+    """The entry of a bundled denoiser in ``box.json``."""
 
     vae: str
     """Name of the VAE whose latents it learned."""
@@ -95,12 +95,12 @@ class Manifest:
     vaes: dict[str, BoxedVAE]
     lattes: dict[str, BoxedLatte]
     files: dict[str, BoxedFile]
-    """By path in the box, all but ``box.json`` itself."""
+    """The size and checksum of every file except ``box.json``, by relative path."""
 
 
 @dataclass(frozen=True, kw_only=True)
 class Box:
-    """A box whose files have been verified."""
+    """A folder of bundled models whose checksums have been verified."""
 
     folder: Path
     vaes: dict[str, BoxedVAE]
@@ -238,7 +238,7 @@ def pretrained_path(
 
 
 def is_boxed_latte(folder: Path) -> bool:
-    """Whether ``folder`` is that of a Latte of a box."""
+    """Whether ``folder`` holds a bundled denoiser."""
     return (folder / LATTE).is_file()
 
 
@@ -260,7 +260,7 @@ def latte_facts(folder: Path) -> "GeneratorFacts":
 
 
 def listed_latte(folder: Path) -> BoxedLatte | None:
-    """What the box around ``folder`` says of this denoiser; None if it lies in no box."""
+    """This denoiser's entry in the parent folder's ``box.json``; None if there is none."""
     folder = folder.resolve()
     if not (folder.parent / MANIFEST).is_file():
         return None
@@ -274,7 +274,7 @@ def facts_of(path: Path) -> BoxedFile:
 
 @cache
 def _packaged_file_matches(path: Path, facts: BoxedFile) -> bool:
-    """Cached, since every ``box:NAME`` opens the box. A rewritten box has other ``facts``."""
+    """Whether a file matches ``facts``. Cached by both, since every ``box:NAME`` opens the box."""
     return facts_of(path) == facts
 
 

@@ -54,7 +54,7 @@ class PackedLatte:
     scale: LatentScale
     about: BoxedLatte
     facts: GeneratorFacts | None = None
-    """All that is known of it; None stores only what the other fields say."""
+    """The denoiser's full metadata; None derives it from the other fields."""
 
 
 def write_box(

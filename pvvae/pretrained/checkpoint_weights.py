@@ -76,7 +76,7 @@ def _file(checkpoint: Path, network: str) -> Path:
 
 
 MAX_INITIAL_SHARE = 0.05
-"""Share of initial weights that goes unmentioned. Ours: three time constants of the average."""
+"""Warn above this share of initial weights in the EMA. Ours: three time constants."""
 
 
 def say_if_young(run: Path, step: int, *, remedy: str) -> None:

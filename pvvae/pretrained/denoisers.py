@@ -58,7 +58,7 @@ def load_denoiser(run: Path, *, step: int | None = None, average: bool = True) -
 
 
 def denoiser_config(run: Path) -> DenoiserConfig:
-    """The network of whatever :func:`load_denoiser` takes.
+    """The denoiser's network config, from a run, an export or ``box:NAME``.
 
     Raises:
         ConfigError: if it holds no denoiser.
@@ -78,7 +78,7 @@ def denoiser_config(run: Path) -> DenoiserConfig:
 
 
 def generator_facts(source: Path) -> GeneratorFacts:
-    """All that sampling needs to know of whatever :func:`load_denoiser` takes.
+    """The latent statistics and sampling settings of a denoiser's run, export or ``box:NAME``.
 
     Raises:
         ConfigError: if it holds no denoiser, or does not know its latents.
@@ -172,7 +172,7 @@ def start_denoiser(
     Args:
         denoiser: the network to fill.
         config: the config that built it.
-        run: whatever :func:`load_denoiser` takes.
+        run: the source of the weights: a run, an export or ``box:NAME``.
         classes: names of the new classes; without them, all begin as "no class".
 
     Raises:

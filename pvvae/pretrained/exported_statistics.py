@@ -28,10 +28,10 @@ LATENTS = ("latents_mean", "latents_std")
 
 
 def channel_facts(latents: Path, *, vae: PredictiveVAE, run: Path) -> ChannelFacts:
-    """Statistics of what a run of extract_latents made with the encoder of ``vae``.
+    """Read the channel statistics of extracted latents, and check that ``vae`` encoded them.
 
     Args:
-        latents: folder of that run.
+        latents: the folder of a run of extract_latents.
         vae: the VAE of ``run``.
         run: may differ from the one whose VAE made the latents, as after decoder fine-tuning.
 

@@ -52,7 +52,7 @@ class LearnedLatents:
     data_std: tuple[float, ...] = ()
     """The measured deviation of each channel; empty if unknown."""
     recoding: float = 0.0
-    """The training key of this name."""
+    """The value of ``recoding`` in the denoiser's training config."""
     shape: tuple[int, int, int, int]
     """(c, t, h, w)."""
     classes: tuple[str, ...]
@@ -94,13 +94,13 @@ class LearnedLatents:
 
 @dataclass(frozen=True, kw_only=True)
 class GeneratorFacts(LearnedLatents):
-    """The latents, the network, and how it may be sampled."""
+    """A denoiser's metadata: its latent statistics, network config and sampling settings."""
 
     denoiser: DenoiserConfig
     history: Share = 0.0
     """Share of training clips whose first groups were given; 0 cannot continue a video."""
     history_groups: tuple[Count, ...] | None = None
-    """The numbers of groups that were given; None if any were, or if unknown."""
+    """The numbers of conditioning latent frames in training; None if unrestricted or unknown."""
     null_label: bool = True
     """Whether labels or captions were dropped in training, so that it knows "no class"."""
     text: TextConfig | None = None
@@ -110,7 +110,7 @@ class GeneratorFacts(LearnedLatents):
 
 
 def latents_of(scale: LatentScale) -> LearnedLatents:
-    """The facts that ``scale`` holds."""
+    """Convert a ``LatentScale`` to the plain record that is stored with a denoiser."""
     learned = set(scale.learned)
     return LearnedLatents(
         mean=tuple(scale.mean.tolist()),
@@ -132,11 +132,11 @@ METADATA_KEY = "pvvae_generator"
 
 @dataclass(frozen=True, kw_only=True)
 class FileRecord:
-    """Everything under ``METADATA_KEY``."""
+    """The metadata of a denoiser exported as one file, stored under ``METADATA_KEY``."""
 
     facts: GeneratorFacts
     vae: str | PeerConfig | None
-    """A path is relative to the file's folder."""
+    """The VAE that decodes its latents. A path is relative to the file's folder."""
 
     def metadata(self) -> dict[str, str]:
         """This record as metadata of a safetensors file."""
@@ -216,7 +216,7 @@ def write_pipeline(
     vae_config: AutoencoderConfig,
     text_encoder: TextEncoder | None = None,
 ) -> None:
-    """Fill ``folder``. The index is written last, so an interrupted export does not open.
+    """Write a generator as a diffusers pipeline. The index comes last, so no partial export opens.
 
     Raises:
         ConfigError: if a weight is not finite, or the disk refuses.
@@ -240,7 +240,7 @@ def write_pipeline(
 
 
 def pipeline_facts(folder: Path) -> GeneratorFacts:
-    """The facts of an exported generator.
+    """Read an exported generator's metadata from its denoiser's ``config.json``.
 
     Raises:
         ConfigError: if they are damaged, or name a network that is not registered.

@@ -22,7 +22,7 @@ DECODER = ("decoder.", "lm_head.")
 
 
 def cache_folder() -> Path:
-    """Where downloads go."""
+    """The folder of the Hugging Face hub's cache."""
     from huggingface_hub import constants
 
     return Path(constants.HF_HUB_CACHE)
@@ -59,12 +59,12 @@ def cached_copy(
 def fetch(
     name: str, files: Sequence[str] = FILES, *, decoder: bool = True, revision: str | None = None
 ) -> Path:
-    """The cached copy; a missing one is downloaded, after a line on its size and place.
+    """Return a hub model's cached folder. If it is missing, print its size and download it.
 
     Without ``decoder``, shards that hold only the decoder of a model like T5 are left out.
 
     Raises:
-        OSError: if the hub does not give it.
+        OSError: if the download fails.
         ConfigError: if the cache has no room for it.
     """
     from huggingface_hub import HfApi, hf_hub_download, snapshot_download, try_to_load_from_cache

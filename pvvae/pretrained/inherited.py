@@ -40,7 +40,7 @@ def inherited_from(init: str | None, *, frozen_encoder: bool) -> dict[str, Any] 
 
 
 def weight_facts(source: Path, *, seen: tuple[Path, ...] = ()) -> WeightFacts:
-    """The facts of a run, an exported file or folder, a folder of diffusers, or ``box:NAME``."""
+    """A VAE's latent statistics and training clip sizes, from a run, any export or ``box:NAME``."""
     kind, path = resolve_vae(source)
     source = run_of(path)
     if source.resolve() in seen:
@@ -60,7 +60,7 @@ def file_metadata(facts: WeightFacts) -> dict[str, str]:
 
 
 def lost_statistics(run: Path, facts: WeightFacts) -> str:
-    """The line for a run whose ``facts`` have a lost source."""
+    """The message that a run's latent statistics are unknown, as its encoder's source is gone."""
     return (
         f"{run}: latents_mean and latents_std are unknown, because its encoder came from "
         f"{facts.lost_source}, which is gone; put that back, or pass a run of extract_latents "

@@ -75,7 +75,7 @@ def keep_latents(run: Path, scale: LatentScale, *, captions: str = "") -> None:
 
 
 def latent_record(run: Path) -> LatentRecord:
-    """What a run of stage latte has learned.
+    """Describe the latents that a run of stage latte was trained on, and the VAE that made them.
 
     Raises:
         ConfigError: if it is of another stage, or of an earlier release and its latents are gone.

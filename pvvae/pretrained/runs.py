@@ -73,7 +73,7 @@ def load_vae(run: Path, *, step: int | None = None) -> PredictiveVAE:
 
 
 def vae_config(run: Path) -> tuple[BackboneConfig, Pad]:
-    """The backbone of a run, or of whatever else :func:`load_vae` takes, and its pad.
+    """The backbone config and kind of latent padding of any VAE that :func:`load_vae` accepts.
 
     Raises:
         ConfigError: if it holds no VAE.

@@ -28,7 +28,7 @@ class ScoredGenerator:
     vae: Path | None = None
     """Its fine-tuned decoder; None is the VAE that made its latents."""
     sampler: dict[str, Any] | None = None
-    """None is the one that the denoiser recommends."""
+    """The sampler's settings; None means those that the denoiser recommends."""
     average: bool = True
 
 

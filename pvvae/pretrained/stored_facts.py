@@ -74,7 +74,7 @@ def file_network(path: Path) -> tuple[BackboneConfig, Pad] | None:
 
 
 def network_metadata(backbone: BackboneConfig, pad: Pad) -> dict[str, str]:
-    """What :func:`file_network` reads."""
+    """Encode the backbone config and pad as safetensors metadata, for :func:`file_network`."""
     return {NETWORK_KEY: json.dumps({"backbone": codec.encode(backbone), "pad": pad})}
 
 
@@ -95,7 +95,7 @@ def vae_tensors(path: Path, backbone: BackboneConfig) -> Mapping[str, Tensor]:
 # --- Latent statistics and facts of training
 
 CLASS = "AutoencoderPV"
-"""What ``config.json`` says it is; the class is in ``pvvae.diffusers``."""
+"""The ``_class_name`` in our VAEs' ``config.json``; the class is in ``pvvae.diffusers``."""
 TRAINED_FRAMES = 17
 """The training clips' length if none is recorded: that of section 4.1 and of the box."""
 METADATA = "pvvae"
@@ -123,9 +123,9 @@ class WeightFacts:
     """What is known about a VAE besides its weights."""
 
     latents: ChannelFacts | None = None
-    """None if they were never measured for this encoder."""
+    """The latent statistics; None if they were never measured for this encoder."""
     trained_frames: int = 0
-    """0 if unknown."""
+    """The number of frames in the longest training clips; 0 if unknown."""
     trained_sizes: Sizes = field(default=(), metadata={"omit_default": True})
     """Sizes of the training videos, or of the images if it never saw a video; empty if unknown."""
     lost_source: str | None = None
@@ -139,7 +139,7 @@ class PredictionFacts:
     predicts: bool | None = None
     """Whether its last stage of training dropped frames; None if that was not recorded."""
     predictor: str | None = None
-    """If it did not, the VAE to use instead."""
+    """The VAE to use for prediction if this one cannot predict."""
 
     def portable(self) -> "PredictionFacts":
         """These facts for an export, which others may read: without this machine's folders."""
@@ -167,7 +167,7 @@ class PredictionFacts:
 
 
 def folder_facts(folder: Path) -> WeightFacts:
-    """The facts in a ``config.json``, ours or of diffusers."""
+    """Read latent statistics and training clip sizes from our or diffusers' ``config.json``."""
     config = read_object(folder / CONFIG)
     if config.get("_class_name") == "AutoencoderKLWan":
         config = _wan_defaults(config.get("z_dim")) | config
@@ -211,7 +211,7 @@ def _wan_defaults(channels: int | None) -> dict[str, Any]:
 
 
 def _of_wan(channels: int = 0) -> WeightFacts:
-    """Wan's files hold no statistics: the authors' code has them, for 2.1 and for 2.2."""
+    """The latent statistics of Wan2.1 or 2.2, from the authors' code, as their files have none."""
     if channels == len(wan_file.MEAN_22):
         return WeightFacts(latents=ChannelFacts(wan_file.MEAN_22, wan_file.STD_22, "Wan2.2"))
     if known := _wan_defaults(channels):
@@ -221,19 +221,19 @@ def _of_wan(channels: int = 0) -> WeightFacts:
 
 
 def prediction_metadata(facts: PredictionFacts) -> dict[str, str]:
-    """What :func:`file_prediction` reads."""
+    """Encode whether a VAE can predict as safetensors metadata, for :func:`file_prediction`."""
     return {PREDICTION: json.dumps(codec.encode(facts.portable()))}
 
 
 def file_prediction(path: Path) -> PredictionFacts:
-    """What a single file says about predicting."""
+    """Read from a weight file's metadata whether its VAE was trained to predict."""
     with expected_form(path):
         plain = json.loads(header(path)[1].get(PREDICTION, "{}"))
         return codec.decode(PredictionFacts, plain, str(path))
 
 
 def file_facts(path: Path) -> WeightFacts:
-    """The facts of a single file."""
+    """The latent statistics and training clip sizes of a VAE stored as a single file."""
     try:
         shapes, metadata = header(path)
     except ConfigError:  # reading its weights says what is wrong with it

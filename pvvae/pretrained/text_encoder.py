@@ -35,7 +35,7 @@ DOWNLOADS = {
     "google/flan-t5-base": "1 GB",
     "google/flan-t5-xxl": "20 to 30 GB",
 }
-"""The files that hold their encoders, in float32. XXL's 19 GB lie in shards of up to 10 GB."""
+"""The download size of each encoder, in float32. XXL's 19 GB lie in shards of up to 10 GB."""
 CACHED_VALUES = 2**26
 """Values of encoded captions that a CPU keeps. Ours: 256 MB."""
 CHARACTERS_PER_TOKEN = 100
@@ -91,7 +91,7 @@ def fetch_encoder(model: str, *, download: bool) -> None:
 
 
 class TextEncoder:
-    """Not a module on purpose: the denoiser's engine must not shard, cast, train or save it."""
+    """A frozen text encoder. Not a module, so the engine cannot shard, cast, train or save it."""
 
     def __init__(self, network: Any, tokenizer: Any, *, tokens: int) -> None:
         """Wrap a model of ``transformers`` and its tokenizer; captions are cut after ``tokens``."""
@@ -140,7 +140,7 @@ class TextEncoder:
         return {name: ["transformers", type(part).__name__] for name, part in parts.items()}
 
     def __call__(self, captions: Sequence[str], *, device: torch.device) -> Text:
-        """The captions in float32, always padded to ``tokens``: none depends on the others.
+        """Embed captions in float32, always padded to ``tokens`` so that the batch has no effect.
 
         Raises:
             ConfigError: if the encoder overflows.
@@ -237,7 +237,7 @@ def _auto_class(library: Any, config: Any) -> Any:
 
 @contextmanager
 def _loading(model: str, *, quiet: bool = True) -> Iterator[Any]:
-    """Give ``transformers`` without bars if ``quiet``, and turn its errors into one line."""
+    """Yield ``transformers``, without progress bars if ``quiet``, and shorten errors to a line."""
     try:
         import_torchvision()
         library = importlib.import_module("transformers")

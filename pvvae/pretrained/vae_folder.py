@@ -68,7 +68,7 @@ class AutoencoderConfig:
     z_dim: Channels
     """c, the channels of one latent cell."""
     scale_factor_temporal: Count
-    """Frames of a latent group, but for the first, which is one frame."""
+    """Video frames per latent frame. The first latent frame covers only one."""
     scale_factor_spatial: Count
     """Pixels of a latent cell along height and width."""
     in_channels: Channels = 3
@@ -84,7 +84,7 @@ class AutoencoderConfig:
     predicts: bool | None = None
     """Whether the decoder's last stage of training dropped frames; null if that is unknown."""
     predictor: str | None = None
-    """If it did not, the run that can predict."""
+    """The run to use for prediction if this VAE cannot predict."""
 
     def __post_init__(self) -> None:
         """Refuse statistics that do not fit the network.
@@ -105,11 +105,11 @@ class AutoencoderConfig:
 
     @property
     def prediction(self) -> PredictionFacts:
-        """``predicts`` and ``predictor``."""
+        """Whether this VAE was trained to predict, and which one to use if not."""
         return PredictionFacts(predicts=self.predicts, predictor=self.predictor)
 
     def with_prediction(self, facts: PredictionFacts) -> "AutoencoderConfig":
-        """This config with ``facts``, in the form that an export may have."""
+        """A copy with ``predicts`` and ``predictor`` from ``facts``, without absolute paths."""
         return replace(self, **vars(facts.portable()))
 
     @property
@@ -138,7 +138,7 @@ def describe(
     trained_frames: int = TRAINED_FRAMES,
     trained_sizes: Sizes = (),
 ) -> AutoencoderConfig:
-    """The config of ``vae``, built from ``backbone``; without statistics it says so."""
+    """Build the export config of ``vae``. Missing statistics default to mean 0 and deviation 1."""
     channels, stride = vae.backbone.latent_channels, vae.backbone.stride
     parts = [type(backbone), *(type(one) for one in [bottleneck_of(vae)] if one)]
     own = (one for one in parts if not one.__module__.startswith("arch."))
@@ -228,7 +228,7 @@ def _describe_other(path: Path) -> AutoencoderConfig:
 def read_folder(
     folder: Path, *, plugins: Sequence[str | Path] = (), variant: str | None = None
 ) -> tuple[PredictiveVAE, AutoencoderConfig]:
-    """The VAE, in evaluation mode on the CPU, and what is known of it.
+    """Load an exported VAE, in evaluation mode on the CPU, and return it with its config.
 
     Args:
         folder: the folder with ``config.json`` and the weights.
@@ -252,7 +252,7 @@ def read_folder(
 def read_published_config(
     folder: Path, *, plugins: Sequence[str | Path] = (), others: bool = False
 ) -> AutoencoderConfig:
-    """What ``config.json`` says.
+    """Read the config of an exported VAE.
 
     Args:
         folder: the exported folder or file.

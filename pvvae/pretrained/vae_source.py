@@ -185,7 +185,7 @@ def bare_backbone(run: Path | PeerConfig) -> Backbone:
 
 
 def fresh_vae(vae: str | PeerConfig) -> PredictiveVAE:
-    """The VAE's network for what does not depend on its weights: speed, memory, size.
+    """Build a VAE with random weights, for measuring speed, memory or size.
 
     An export or a bundled model keeps its trained weights, so this is no control for step 0.
 

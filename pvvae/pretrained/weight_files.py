@@ -91,7 +91,7 @@ def read_tensors(path: Path) -> dict[str, Tensor]:
 
 
 def check_finite(tensors: Mapping[str, Tensor], *, where: str) -> None:
-    """Refuse weights that can only make everything after them NaN.
+    """Refuse weights that contain NaN or infinity.
 
     Raises:
         ConfigError: naming the first tensor at fault.
@@ -158,7 +158,7 @@ def index_of(variant: str | None) -> str:
 
 
 def pickle_of(variant: str | None) -> str:
-    """What diffusers calls weights as a pickle, which is never opened here."""
+    """The file name that diffusers gives pickled weights, which are never opened here."""
     return f"{_stem(variant)}.bin"
 
 
@@ -189,7 +189,7 @@ def find(folder: Path, variant: str | None) -> list[Path]:
 
 
 def read(folder: Path, variant: str | None) -> LazyTensors:
-    """All weights.
+    """Open all weights of a model's folder lazily, from a single file or from shards.
 
     Raises:
         ConfigError: if a file is missing, a pickle, damaged or holds what is not finite.

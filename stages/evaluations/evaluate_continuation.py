@@ -204,7 +204,7 @@ def _size(config: Config, backbone: Backbone, generator: Generator) -> tuple[int
 
 
 def _show(made: dict[str, Tensor], run: Path) -> None:
-    """A video with a column for each clip and a row for each kind; and clips for the report."""
+    """Write a grid video of real, generated and baseline clips, and arrays for the report."""
     rows = [np.concatenate(to_uint8(made[kind][:SHOWN]), axis=2) for kind in ("real", *PREFIXES)]
     write_video(run / "samples.mp4", np.concatenate(rows, axis=1), fps=SAMPLE_FPS)
     for kind in ("real", "generated"):

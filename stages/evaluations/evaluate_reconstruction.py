@@ -124,7 +124,7 @@ class Config(ClipRate, EncodedClips, EvaluationConfig):
                 raise ConfigError(f"predictor: {error}; {OWN_PREDICTOR}") from None
 
     def searched(self, clips: int) -> int:
-        """How many of that many clips are searched for artefacts."""
+        """The number of clips to search for artefacts, out of a total of ``clips``."""
         wanted = default_clips(clips) if self.artefact_clips is None else self.artefact_clips
         return min(wanted, clips)
 
@@ -201,7 +201,7 @@ def _say_findings(found: Summary) -> None:
 
 
 def _tiled_like(vae: PredictiveVAE, other: PredictiveVAE) -> PredictiveVAE:
-    """``other`` in the tiles of ``vae``, if that has any."""
+    """Wrap ``other`` to use the same tiling as ``vae``, if that is tiled."""
     if not isinstance(vae.backbone, TiledBackbone):
         return other
     tiled = PredictiveVAE(TiledBackbone(other.backbone, vae.backbone.tiling), pad=other.kind_of_pad)
@@ -224,7 +224,7 @@ def _is_own_run(config: Config) -> bool:
 def _controls(
     config: Config, vae: PredictiveVAE, baseline: PredictiveVAE | None
 ) -> dict[str, PredictiveVAE]:
-    """The controls that can be had, by name; a collective call."""
+    """The available baselines (PCA, untrained VAE), by name. All processes must call this."""
     if not config.controls:
         return {}
     found = {} if baseline is None else {PCA: baseline}
@@ -299,7 +299,7 @@ def _measure(
     prober, searched = ArtefactProber(vae), config.searched(len(clips))
 
     def measured(index: int) -> bool:
-        """Rows of an earlier release, or of a start with other keys, may lack something."""
+        """Whether a clip has all its scores; another release or config may have stored fewer."""
         needed = [*(f"{name}_ssim" for name in controls), *([ARTEFACTS] * (index < searched))]
         return kept.has(index) and all(key in kept.row(index) for key in needed)
 

@@ -80,7 +80,7 @@ def run(config: Config) -> None:
 
 
 def _row(vae: PredictiveVAE, config: Config, index: int, pictures: Pictures) -> ItemRow:
-    """One scene: PSNR (1, T), and for each part of its pixels errors and share (1, withheld)."""
+    """A scene's PSNR (1, T), and the errors and share (1, withheld) of moving and still pixels."""
     seen = config.observed
     clip = scene_clip(
         config.scenes, seed=config.seed, index=index, observed=seen, pictures=pictures
@@ -99,7 +99,7 @@ def _row(vae: PredictiveVAE, config: Config, index: int, pictures: Pictures) -> 
 
 
 def _metrics(rows: Sequence[ItemRow], *, seed: int) -> dict[str, Value]:
-    """Values with intervals over scenes; below zero against a rival is better than it."""
+    """The scores with intervals over scenes. A negative ``*_against_*`` beats that baseline."""
     psnr = torch.cat([row["psnr"].mean(dim=1) for row in rows])
     found = {"psnr": Value(value=float(psnr.mean()), interval=mean_interval(psnr, seed=seed))}
     for part in PARTS:
@@ -122,7 +122,7 @@ def _errors(part: str, horizons: Mapping[str, Horizon], *, seed: int) -> dict[st
 
 
 def _value(value: float, interval: ConfidenceInterval | None) -> Value:
-    """A result of scenes; there is none where nothing moves, or everything does."""
+    """Wrap a score as a ``Value``, undefined for NaN, as when no pixel or every pixel moves."""
     if math.isnan(value):
         return Value(value=None, note="no scene has such pixels, or none with an error")
     return Value(value=value, interval=interval)

@@ -95,7 +95,7 @@ def _row(clip: Frames, prediction: Frames, observed: int) -> ItemRow:
 
 
 def _metrics(rows: Sequence[ItemRow], *, seed: int) -> dict[str, Value]:
-    """Values with intervals over clips; below zero against repetition is better than it."""
+    """The scores with intervals over clips. A negative ``*_against_*`` beats repeating a frame."""
     joined = {name: torch.cat([row[name] for row in rows]) for name in rows[0]}
     horizons = {name: Horizon(joined[name], joined["share"]) for name in ("predicted", "repeated")}
     ratio, interval = against(horizons["predicted"], horizons["repeated"], seed=seed)

@@ -85,7 +85,7 @@ CODE = {"torch-export": (TORCH_WHOLE, TORCH_STREAM), "onnx": (ONNX_WHOLE, ONNX_S
 
 
 def guide(graphs: list[Graph], *, format: str) -> str:
-    """The README of ``graphs``, whole clips or streams, in ``format``."""
+    """The text of the README that lists the exported graphs and shows how to call them."""
     rows = ["| graph | takes | gives |", "|---|---|---|"]
     rows += [f"| `{g.name}` | {_listed(g.inputs)} | {_listed(g.outputs)} |" for g in graphs]
     return README.format(
@@ -137,14 +137,14 @@ def check_installed(name: str) -> None:
 
 
 def write_program(graph: Graph, folder: Path) -> str:
-    """``NAME.pt2`` for torch.export.load; returns the file's name."""
+    """Write the graph as ``NAME.pt2`` for torch.export.load, and return the file's name."""
     name = f"{graph.name}.pt2"
     torch.export.save(_program(graph), folder / name)
     return name
 
 
 def write_onnx(graph: Graph, folder: Path) -> str:
-    """``NAME.onnx``, with its weights beside it where they exceed what one file may hold (2 GB).
+    """Write the graph as ``NAME.onnx``. Weights above ONNX's limit of 2 GB go into a second file.
 
     Returns the file's name.
     """
@@ -165,7 +165,7 @@ WRITERS: dict[str, Callable[[Graph, Path], str]] = {
     "torch-export": write_program,
     "onnx": write_onnx,
 }
-"""By the name of the format."""
+"""The function that writes a graph, for each export format."""
 
 
 def _program(graph: Graph) -> ExportedProgram:
@@ -193,17 +193,17 @@ def write_graphs(
     format: str,
     overwrite: bool = False,
 ) -> None:
-    """Make the folder, whole or not at all.
+    """Write the graphs, ``export.json`` and a README into a folder, atomically.
 
     Args:
-        out: the folder, which is not there yet unless ``overwrite``.
+        out: the destination, which must not exist unless ``overwrite`` is set.
         graphs: the graphs to write.
         config: the VAE's config.
         format: ``torch-export`` or ``onnx``.
         overwrite: whether graphs that were written there before are replaced.
 
     Raises:
-        ConfigError: if it is there, the disk refuses, or a network cannot be traced.
+        ConfigError: if ``out`` exists or cannot be written, or a network cannot be traced.
     """
     before = out.with_name(f".{out.name}.replaced")
     if out.exists() and not (overwrite and (out / DESCRIPTION).is_file()):

@@ -26,13 +26,13 @@ class Size:
 
     @property
     def pixels(self) -> tuple[int, int, int, int, int]:
-        """(1, 3, T, H, W)."""
+        """The shape of the pixel tensor: (1, 3, T, H, W)."""
         return 1, 3, self.frames, self.height, self.width
 
 
 @dataclass(frozen=True)
 class Graph:
-    """A network and the tensors it takes and gives, by name, in order; on the meta device."""
+    """A network to export, with its named inputs and outputs, in order, as meta tensors."""
 
     name: str
     module: nn.Module
@@ -40,12 +40,12 @@ class Graph:
     outputs: dict[str, Tensor]
 
     def examples(self) -> tuple[Tensor, ...]:
-        """Zeros of the shapes that come in."""
+        """Example inputs for tracing the graph: zero tensors of its input shapes."""
         return tuple(torch.zeros_like(x, device="cpu") for x in self.inputs.values())
 
 
 def whole_clip(backbone: Backbone, config: BackboneConfig, size: Size) -> list[Graph]:
-    """``encoder`` and ``decoder`` of clips of one size.
+    """Build the graphs ``encoder`` and ``decoder``, which process whole clips of one size.
 
     Args:
         backbone: the trained network, on the CPU.
@@ -53,7 +53,7 @@ def whole_clip(backbone: Backbone, config: BackboneConfig, size: Size) -> list[G
         size: the size of the clip.
 
     Raises:
-        ConfigError: if there are no such clips.
+        ConfigError: if the backbone does not accept clips of this size.
     """
     shapes = _shapes(config, size)
     x = torch.empty(size.pixels, device="meta")
@@ -74,20 +74,20 @@ def stream(
     later: int,
     look_back: int | None = None,
 ) -> list[Graph]:
-    """Four graphs: encoder and decoder, each of the first chunk and of every later one.
+    """Build four streaming graphs: an encoder and a decoder, for the first and for later chunks.
 
-    What a chunk must know of those before it goes out as ``kept_0`` ... and in, with the next
+    The streaming state is returned as ``kept_0`` ... and passed back in, with the next
     chunk, as ``past_0`` ..., so that graphs of fixed shape take a video of any length.
 
     Args:
         backbone: the trained network, on the CPU.
         config: its config, which is used to find shapes without computing.
         first: size of the first chunk.
-        later: frames of each later one.
+        later: the number of frames in each later chunk.
         look_back: the frames that ``backbone`` was limited to, if it was.
 
     Raises:
-        ConfigError: if the backbone cannot stream, or never stops remembering more.
+        ConfigError: if the backbone cannot stream, or its state grows after the first chunk.
     """
     shapes = _shapes(config, first)
     if look_back is not None:
@@ -144,7 +144,7 @@ class Chunk(nn.Module):
     """
 
     def __init__(self, coder: nn.Module, past: Past | None, *, results: int) -> None:
-        """``past``: nested as the coder's is; None before the first chunk."""
+        """``past`` is an example of the coder's nested state, or None for the first chunk."""
         super().__init__()
         self.coder, self.past, self.results = coder, past, results
 
@@ -159,7 +159,7 @@ class Chunk(nn.Module):
 
 
 def flattened(past: Any) -> Iterator[Tensor]:
-    """The tensors of a nested past; a count becomes a tensor of one."""
+    """Yield the tensors of a nested streaming state. Integers become scalar tensors."""
     if isinstance(past, tuple):
         for part in past:
             yield from flattened(part)
@@ -175,7 +175,7 @@ def nested(like: Any, flat: Iterator[Tensor]) -> Any:
 
 
 def _shapes(config: BackboneConfig, size: Size) -> Backbone:
-    """The network without weights, once it is known to take ``size``."""
+    """Build the backbone on the meta device, and check that it accepts clips of ``size``."""
     with torch.device("meta"):
         backbone = config.build().eval()
     latent_grid(backbone, clip=(size.frames, size.height, size.width), where="--clip")

@@ -52,7 +52,7 @@ def _model_class(folder: Path) -> Any:
     base: Any = modules[0].AutoencoderPV
 
     class AutoencoderPV(base):  # type: ignore[misc]
-        """The class of pvvae, which here takes its code along wherever it is saved."""
+        """A subclass of pvvae's model that copies its source code into every folder it saves."""
 
         @classmethod
         def _locate(cls, name: str | Path, **options: Any) -> tuple[Path, dict[str, Any]]:

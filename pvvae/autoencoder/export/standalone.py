@@ -111,7 +111,7 @@ def _defining_files(vae: Autoencoder) -> dict[str, Path]:
 
 
 def _closure(roots: Mapping[str, Path]) -> tuple[dict[str, str], set[str]]:
-    """The sources of ``roots`` and of our modules that they need, by path, and other packages."""
+    """The source of ``roots`` and our modules they import, by path, and the packages they need."""
     sources: dict[str, str] = {}
     needs, waiting = set(), list(roots)
     for name in waiting:
