@@ -28,7 +28,7 @@ FALLBACK_CUDA, FALLBACK_BUILD = 12, "cu126"
 SOUND_CUDNN = "9.15.1"
 """The oldest cuDNN that torch uses for attention and for all 3D convolutions in bf16."""
 TOO_OLD = ("driver on your system is too old", "driver version is insufficient")
-"""The words of torch and of the CUDA runtime for such a driver."""
+"""Phrases in the error messages of torch and the CUDA runtime that mean the driver is too old."""
 ROOT = Path(__file__).parents[1]
 
 
@@ -132,7 +132,7 @@ def pip_command(*words: str) -> str:
 # --- Devices, threads and memory
 
 M_TRIM_THRESHOLD, M_MMAP_THRESHOLD = -1, -3
-"""glibc's names (malloc.h) for mallopt."""
+"""The numbers of two ``mallopt`` parameters, from glibc's malloc.h."""
 NEVER = 2**31 - 1
 """The largest threshold in bytes that mallopt takes. None of our CPU tensors is larger."""
 OLD_LIMIT = 2**25
@@ -140,18 +140,18 @@ OLD_LIMIT = 2**25
 
 
 VISIBLE = "CUDA_VISIBLE_DEVICES"
-"""CUDA's: the GPUs that a process sees, as numbers, UUIDs or names of MIG instances."""
+"""The variable that lists the GPUs a process sees, as numbers, UUIDs or names of MIG instances."""
 GIVEN = "PYTHON_PVVAE_VISIBLE_DEVICES"
-"""What VISIBLE was when a command was started. DeepSpeed's launcher sets it to 0, 1, … for the
-processes that it starts, whatever it was; on other machines they get no variables but those whose
-names begin with PYTHON and a few other words."""
+"""The variable that preserves the original value of VISIBLE, which DeepSpeed's launcher overwrites
+with 0, 1, … for its processes. The name begins with PYTHON because the launcher forwards to other
+machines only variables with that prefix and a few others."""
 CHOSEN = "DS_ACCELERATOR"
 """DeepSpeed's variable for the device type. Other machines must not inherit its value."""
 NUMBERS = re.compile(r"\d[\d,]*")
 DRIVER = "libcuda.so.1"
 """The library of an NVIDIA driver that torch loads. Containers may have it without nvidia-smi."""
 NO_KERNEL = "no kernel image is available"
-"""CUDA's words for a GPU that the installed torch was not compiled for."""
+"""CUDA's error message for a GPU that the installed torch was not compiled for."""
 SPINS = 300
 """Turns that a waiting OpenMP thread spins before it sleeps: up to 20 microseconds, less than
 waking it costs. Ours; libgomp's default is 300,000."""
@@ -193,7 +193,7 @@ def given_devices(*, others: bool = False) -> dict[str, str]:
 def settle_accelerator() -> None:
     """Choose the CPU where there is no GPU to use; DeepSpeed would too, with a warning.
 
-    A process that a launcher started sees the GPUs that ``given_devices`` told of: the one of
+    A process that a launcher started sees the GPUs that ``given_devices`` passed on: the GPU of
     local rank r is the r-th of them. Slurm unsets VISIBLE in a job without GPUs, which would show
     it those of other jobs, so GIVEN is also the default there.
     """

@@ -26,10 +26,10 @@ def is_remote(folder: Path | str) -> bool:
 
 
 def read_address(url: str, part: tuple[int, int] | None = None) -> bytes:
-    """A file, or the ``part`` (offset, size) of it.
+    """Read the file at ``url``, or its byte range ``part`` (offset, size), with retries.
 
     Raises:
-        ConfigError: if the address does not give it.
+        ConfigError: if the file cannot be read.
     """
     # Imported late, because every command imports this file, and few read a URL.
     from http.client import HTTPException
@@ -55,7 +55,7 @@ def read_address(url: str, part: tuple[int, int] | None = None) -> bytes:
 
 
 def _get(url: str, part: tuple[int, int] | None) -> bytes:
-    """One request.
+    """Read a URL, or a byte range of it, in a single attempt.
 
     Raises:
         OSError: if it fails.

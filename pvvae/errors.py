@@ -5,7 +5,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 
 LONGEST = 2000
-"""The most characters of an error message. Ours: the longest, which lists all keys, has 900."""
+"""The maximum characters in an error message. Ours: the longest, which lists all keys, has 900."""
 NO_MEMORY = (
     "out of memory",
     "can't allocate memory",
@@ -15,15 +15,15 @@ NO_MEMORY = (
 )
 """How torch, Python and CUDA's libraries, such as cuBLAS and cuDNN, say that memory ran out."""
 NO_WORKSPACE = ("unable to find an engine", "Unable to find a valid cuDNN algorithm")
-"""What torch says when no convolution's workspace fits. A broken cuDNN gives the same words."""
+"""torch's error messages when no convolution workspace fits in memory, or when cuDNN is broken."""
 CUT = " ... "
-"""What stands in the place of what was left out."""
+"""The marker that replaces the middle of a shortened message."""
 
 
 class ConfigError(ValueError):
-    """Something that cannot be used: the message says where, what, and what would be right.
+    """An invalid setting or input. The message says where it is, what is wrong and how to fix it.
 
-    It is one line, whatever the names in it are.
+    The message is always one line, even if a name in it contains line breaks.
     """
 
     def __str__(self) -> str:
@@ -74,12 +74,12 @@ def shown(value: object, most: int = 80) -> str:
 
 
 def quoted(value: object, most: int = 80) -> str:
-    """A value as :func:`shown` gives it, with texts in quotes."""
+    """Format a value like :func:`shown`, but put strings in quotes."""
     return repr(shown(value, most)) if isinstance(value, str) else shown(value, most)
 
 
 def one_line(text: object, most: int = LONGEST) -> str:
-    """A message without characters that move a terminal's cursor, cut in its middle to ``most``."""
+    """Escape unprintable characters, and cut out the middle of a text longer than ``most``."""
     words = str(text)
     plain = "".join(c if c.isprintable() else _escaped(c) for c in words[: 2 * most])
     if len(words) <= most and len(plain) <= most:

@@ -23,7 +23,7 @@ if TYPE_CHECKING:
     import numpy as np
 
 NOTHING = 2**20
-"""Bytes free on a disk that counts as full. Ours: less than any checkpoint, more than rounding."""
+"""Free bytes below which a disk counts as full. Ours: below any checkpoint, above rounding."""
 REFUSALS = (
     errno.EACCES,
     errno.EPERM,
@@ -42,12 +42,12 @@ def write_atomic(path: Path, write: Callable[[Path], object], *, shared: bool = 
     """Let ``write`` fill a temporary file beside ``path``, then put it in place.
 
     Args:
-        path: replaced if it is there.
+        path: the destination, which is replaced if it exists.
         write: fills the file that it is given.
         shared: whether others may write the same file meanwhile; the last to end wins.
 
     Raises:
-        ConfigError: if the disk is full or refuses; ``path`` is as it was before.
+        ConfigError: if the disk is full or not writable; ``path`` is then unchanged.
     """
     writer = f".{uuid.uuid4().hex}" if shared else ""
     partial = path.with_name(f".{path.name}{writer}.partial")
@@ -67,10 +67,10 @@ def write_atomic(path: Path, write: Callable[[Path], object], *, shared: bool = 
 
 
 def names_in(folder: Path) -> set[str]:
-    """Names in a folder as they are now; none if it is not there.
+    """List the names in a folder, bypassing stale NFS lookups; empty if the folder is missing.
 
-    Asked for one name, a network file system (NFS) may say for a minute that there is no such file
-    though another machine has written it. Once the folder is listed, it knows.
+    A network file system (NFS) may report a file as missing for a minute after another machine
+    has written it. Listing the folder refreshes its cache.
     """
     try:
         return set(os.listdir(folder))
@@ -157,7 +157,7 @@ def write_json(path: Path, data: Any, *, shared: bool = False) -> None:
 def raise_if_unwritable(error: Exception, path: Path) -> None:
     """Turn the error of a full or write-protected disk into one line for the user.
 
-    Other errors pass.
+    For any other error, do nothing.
     """
     if _means_full(error, path):
         what, advice = "the disk is full", "Free some space"
@@ -178,7 +178,7 @@ def _means_full(error: Exception, path: Path) -> bool:
 
 
 def _number(error: Exception) -> int:
-    """The operating system's number of an error, 0 if it has none."""
+    """The errno of an OSError or a safetensors error; 0 if it has none."""
     if isinstance(error, OSError):
         return error.errno or 0
     found = re.search(r"\(os error (\d+)\)", str(error))  # safetensors

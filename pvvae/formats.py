@@ -58,5 +58,5 @@ def check(data: Mapping[str, Any], where: Path | str, newest: int = 1) -> dict[s
 
 
 def unstamped(data: Mapping[str, Any]) -> dict[str, Any]:
-    """``data`` without its stamp, for digests and comparisons."""
+    """``data`` without its format and release versions, for hashing and comparisons."""
     return {key: value for key, value in data.items() if key not in (FORMAT_KEY, RELEASE_KEY)}

@@ -47,7 +47,7 @@ class ClashGuard:
 
 
 def pin() -> None:
-    """Import only our own packages under these names; exit with status 2 if one is damaged."""
+    """Make ``SIBLINGS`` always import pvvae's packages; exit with status 2 if one is damaged."""
     for name in SIBLINGS:
         if problem := _overwritten(name):
             print(f"pvvae: {problem}", file=sys.stderr)

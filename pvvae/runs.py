@@ -106,7 +106,7 @@ def fit_scaling_law(table: Any, *, size: str, data: str, loss: str) -> "JointLaw
 
 
 def _positive(table: Any, name: str, *, key: str) -> list[float]:
-    """A column as numbers; the texts of a CSV file are numbers too."""
+    """Read a table's column as positive floats, also from strings, as in a CSV file."""
     if not (isinstance(table, Mapping) or hasattr(table, "columns")):
         raise ConfigError(
             f"table: must be a data frame or a dict of columns, got a {type(table).__name__}"
@@ -174,7 +174,7 @@ def _started(run: Path) -> Any:
 
 
 def _results(path: Path) -> Row:
-    """Values and intervals of an evaluation; nothing where there is none."""
+    """The metrics and confidence intervals in a results file; empty if the file does not exist."""
     found: Row = {}
     if not path.exists():
         return found
@@ -188,7 +188,7 @@ def _results(path: Path) -> Row:
 
 
 def _flat(values: Mapping[str, Any], before: str = "") -> Row:
-    """Nested mappings as one, with dots between the names."""
+    """Flatten nested mappings into one with dotted keys, each prefixed with ``before``."""
     flat: Row = {}
     for name, value in values.items():
         if isinstance(value, Mapping):

@@ -18,10 +18,10 @@ def key(*parts: int | str) -> int:
 
 
 def torch_generator(*parts: int | str) -> torch.Generator:
-    """A CPU generator for one draw. CPU, so that the numbers do not depend on the device."""
+    """A torch generator seeded by ``parts``; on the CPU, so draws do not depend on the device."""
     return torch.Generator().manual_seed(key(*parts))
 
 
 def numpy_generator(*parts: int | str) -> np.random.Generator:
-    """A numpy generator for one draw."""
+    """A numpy generator seeded by ``parts``, as in :func:`key`."""
     return np.random.default_rng(key(*parts))

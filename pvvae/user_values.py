@@ -13,13 +13,13 @@ if TYPE_CHECKING:
     from torch import Tensor
 
 ROUNDING = 0.5 / 255
-"""Floats may leave [0, 1] by this much, since they still round to a valid level."""
+"""The tolerance for floats outside [0, 1], within which they still round to a valid 8-bit value."""
 BRIGHT = 16
-"""A float above this is taken for a level of 8 bits. No usual normalisation comes near it."""
+"""Floats above this are assumed to be on the 0-255 scale. No usual normalisation comes near it."""
 
 
 def whole_number(key: str, value: Any, allowed: Any) -> int:
-    """``value`` as an int within ``allowed``, the type of ``arch.ranges`` that commands use too.
+    """Return ``value`` as an int, checked against ``allowed``, a type from ``arch.ranges``.
 
     Raises:
         ConfigError: naming ``key``.
@@ -46,10 +46,10 @@ def as_array(frames: Any) -> NDArray[Any]:
 
 
 def as_uint8(frames: Any, axes: str, *, where: str) -> NDArray[np.uint8]:
-    """Levels of 8 bits, or floats in [0, 1], as uint8 with ``axes`` such as THW, and then RGB.
+    """Convert RGB frames in 0-255 or [0, 1] to uint8. ``axes``, such as THW, precede the channels.
 
     Raises:
-        ConfigError: after ``where``, for another type, range or layout.
+        ConfigError: for any other dtype, range or layout; the message begins with ``where``.
     """
     array = as_array(frames)
     # One dark frame does not show whether its floats are levels, so only whole clips may have them.
@@ -60,7 +60,7 @@ def as_uint8(frames: Any, axes: str, *, where: str) -> NDArray[np.uint8]:
 
 
 def levels_per_unit(array: NDArray[Any], axes: str, *, where: str, float_levels: bool) -> int:
-    """255 for floats in [0, 1], and 1 for levels of 8 bits. Errors are as in :func:`as_uint8`."""
+    """The factor that scales ``array`` to 0-255, either 255 or 1. Raises like :func:`as_uint8`."""
     wanted = f"{where} must be uint8, or floats in [0, 1], of the shape ({', '.join(axes)}, 3)"
     if array.ndim != len(axes) + 1 or array.shape[-1] != 3 or array.dtype.kind not in "uif":
         raise ConfigError(f"{wanted}; got {array.dtype} {array.shape}")
@@ -80,7 +80,7 @@ def levels_per_unit(array: NDArray[Any], axes: str, *, where: str, float_levels:
 
 
 def check_pixel_range(x: "Tensor", *, where: str) -> None:
-    """Refuse levels of 8 bits in a tensor of floats, which a VAE would take for pixels."""
+    """Refuse a float tensor that seems to be on the 0-255 scale, since a VAE expects [-1, 1]."""
     import torch
 
     is_traced = torch.compiler.is_compiling() or x.is_meta or type(x) is not torch.Tensor

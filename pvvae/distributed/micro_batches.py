@@ -31,12 +31,12 @@ def accumulation_steps(micro_batches: int, sp_groups: int) -> int:
 
 
 def sp_group_and_count(sp_size: int) -> tuple[int, int]:
-    """The index of this process's group, and the number of groups."""
+    """The index of this process's sequence-parallel group, and the number of groups."""
     return distributed.rank() // sp_size, distributed.world_size() // sp_size
 
 
 def check_clips(clips: int, processes: int, *, key: str, sp_size: int) -> None:
-    """Check that a step can have at least one clip for each group.
+    """Check that a step can have at least one clip for each sequence-parallel group.
 
     Args:
         clips: the largest number of clips in a step.

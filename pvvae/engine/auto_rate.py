@@ -10,7 +10,7 @@ from pvvae.errors import ConfigError
 
 
 def auto_rate(plain: Mapping[str, Any]) -> float:
-    """The rate for a stage's config, to three digits.
+    """The learning rate that ``lr: auto`` gives for a stage's config, to 3 significant digits.
 
     Raises:
         ConfigError: if its optimizer has no rule, or its network no width.

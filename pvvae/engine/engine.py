@@ -44,9 +44,9 @@ class Engine:
         """Shard ``network``; only parameters that require gradients now are trained.
 
         Args:
-            network: with its initial weights, equal on all processes.
+            network: the module to train, with initial weights that are equal on all processes.
             config: sharding and precision.
-            optimizer: its name and hyperparameters.
+            optimizer: the optimizer's name and hyperparameters.
             accumulation: backward passes per step on this process.
 
         Raises:
@@ -183,7 +183,7 @@ class Engine:
         assert not self._engine.was_step_applied()
 
     def elements(self) -> dict[str, int]:
-        """Elements that this process holds of each kind of state, including padding."""
+        """The number of elements of each kind of state on this process, including padding."""
         state = {kind: sum(flat.numel() for flat in flats) for kind, flats in self._kept()}
         return {"network": self._sharding.network_elements(), **state}
 

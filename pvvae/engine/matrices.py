@@ -37,7 +37,7 @@ class Matrix(NamedTuple):
 Batch = list[Matrix]
 """Matrices with equal rows and columns."""
 Round = list[list[Batch]]
-"""For each rank, the batches that it works on between two exchanges."""
+"""For each rank, the batches of matrices that it transforms between two exchanges."""
 
 
 def matrices_of(network: nn.Module, shapes: Mapping[str, torch.Size]) -> list[Matrix]:
@@ -57,10 +57,10 @@ def schedule(
 ) -> list[Round]:
     """Give each matrix to the least busy process that holds a part of it.
 
-    Under ZeRO 1 and 2 most matrices have one holder, so only those on a shard's boundary travel.
+    Under ZeRO 1 and 2 most matrices have one holder, so only those on a shard's boundary are sent.
 
     Args:
-        matrices: in the same order on all processes.
+        matrices: the matrices to assign, in the same order on all processes.
         holders: by name, the number of elements that each rank holds, if any.
         processes: the number of processes that share the work.
     """
@@ -94,7 +94,7 @@ def _in_rounds(matrices: Sequence[Matrix]) -> list[list[Batch]]:
 def planned_holders(
     shapes: Mapping[str, torch.Size], *, zero_stage: int, processes: int
 ) -> dict[str, dict[int, int]]:
-    """By parameter, the elements that ZeRO will give each rank, apart from its alignment."""
+    """Predict how many elements of each parameter ZeRO gives each rank, ignoring alignment."""
     if zero_stage == 0:
         return {name: dict.fromkeys(range(processes), s.numel()) for name, s in shapes.items()}
     found, start, total = {}, 0, sum(shape.numel() for shape in shapes.values())
@@ -117,7 +117,7 @@ class MatrixExchange:
     """Sends each matrix's slices to one owner, and the owner's result back."""
 
     def __init__(self, matrices: Sequence[Matrix], sharding: Sharding, dtype: torch.dtype) -> None:
-        """Agree on the owners; a collective call. Matrices travel and are computed in ``dtype``."""
+        """Assign each matrix to a process (collective). ``dtype`` is for sending and computing."""
         self._dtype, self._is_split = dtype, sharding.is_split
         self._rank, self._processes = distributed.rank(), distributed.world_size()
         self._places: dict[str, dict[int, Place]] = defaultdict(dict)
@@ -196,7 +196,7 @@ class MatrixExchange:
         _copy(incoming.split_with_sizes(list(map(len, arriving))), arriving)
 
     def _zeros(self, elements: int) -> Tensor:
-        """On the GPU also under offloading. Zeroed, since a dry run's collectives fill nothing."""
+        """A buffer on the GPU, even with offloading; zeroed, as a dry run does not fill it."""
         return torch.zeros(elements, dtype=self._dtype, device=distributed.device())
 
 

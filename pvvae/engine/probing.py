@@ -11,7 +11,7 @@ from pvvae.engine.sharding import Sharding
 SAMPLES = 256
 """Elements sampled from each parameter. Ours: enough to estimate an error's size within 10%."""
 PERIOD = 65_537
-"""Elements after which the noise repeats: a prime, so that no two rows have the same."""
+"""The period of the noise, in elements. It is prime, so that rows get different noise."""
 
 
 def disturb(sharding: Sharding, change: Callable[[Tensor, Tensor], Tensor]) -> None:

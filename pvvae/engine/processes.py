@@ -53,7 +53,7 @@ def deepspeed_engine(
     """Like ``deepspeed.initialize``, but with :class:`ReducingEngine`. Needs a process group.
 
     Args:
-        network: with its initial weights.
+        network: the module to train, with its initial weights.
         trained: the parameters to optimize.
         settings: DeepSpeed's configuration.
     """

@@ -19,7 +19,7 @@ from pvvae.errors import ConfigError
 
 
 def segments_of(network: nn.Module, *, why: str) -> tuple[nn.Module, ...]:
-    """The modules that ``network`` lists as its segments.
+    """The segments of ``network``: the modules that it lists for checkpointing and compiling.
 
     Raises:
         ConfigError: if it lists none. ``why`` is the engine setting to name in the message.
@@ -37,7 +37,7 @@ Recomputed = Literal["none", "half", "all"]
 """Which segments are recomputed: none, every second one, or all."""
 
 LEVELS: tuple[Recomputed, ...] = ("none", "half", "all")
-"""In order of decreasing memory and increasing compute."""
+"""The levels of activation checkpointing, in order of decreasing memory and increasing compute."""
 
 
 Around = Callable[[], AbstractContextManager[Any]]
@@ -50,7 +50,7 @@ def recompute(network: nn.Module, level: Recomputed, *, again: Around = nullcont
     segment's weights for the forward pass, and again for the recomputation.
 
     Args:
-        network: must list its segments.
+        network: the network to change, which must list its segments.
         level: which segments to recompute.
         again: returns a context manager for the recomputation to run in.
 
@@ -115,9 +115,9 @@ def compile_static(function: Callable[..., Any]) -> Callable[..., Any]:
 
 
 def compile_caches(folder: Path, environment: Mapping[str, str]) -> dict[str, str]:
-    """Variables that keep compiled graphs in ``folder``, unless the user has chosen a place.
+    """Environment variables that cache compiled graphs in ``folder``, unless the user set a path.
 
-    By default they are lost with a node's temporary folder. Triton's own cache stays there, since
+    By default graphs are lost with a node's temporary folder. Triton's own cache stays there, since
     it is unreliable on network disks.
     """
     from torch._inductor.runtime.cache_dir_utils import default_cache_dir

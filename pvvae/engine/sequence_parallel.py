@@ -32,7 +32,7 @@ class SequenceParallelGroup(Protocol):
 
 
 class ProcessSubgroup:
-    """Consecutive processes of the process group."""
+    """A sequence-parallel group of processes with consecutive ranks."""
 
     def __init__(self, size: int) -> None:
         """Create all groups, which torch requires of every process; a collective call."""
@@ -71,7 +71,7 @@ def share_clips(network: Shareable, *, sp_size: int, absent: bool = False) -> No
     """Turn on sequence parallelism; a collective call.
 
     Args:
-        network: must not have been sharded by an engine yet.
+        network: the network to change, which must not have been sharded by an engine yet.
         sp_size: processes per group; 1 changes nothing.
         absent: use a :class:`SimulatedGroup`, for planning.
 

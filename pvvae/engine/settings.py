@@ -21,7 +21,7 @@ from pvvae.errors import ConfigError
 
 @contextmanager
 def overridden(owner: object, **values: object) -> Iterator[None]:
-    """Set those of the attributes that ``owner`` has, and restore them afterwards."""
+    """Temporarily set attributes of ``owner`` to ``values``, skipping those that it lacks."""
     with ExitStack() as stack:
         for name, value in values.items():
             if hasattr(owner, name):
@@ -78,7 +78,7 @@ class OptimizerConfig:
         return None
 
     def cost(self, network: nn.Module, engine: "EngineConfig", *, processes: int) -> UpdateCost:
-        """What a step takes beyond AdamW's, for a network on the meta device."""
+        """The cost of an optimizer step beyond AdamW's, for a network on the meta device."""
         return UpdateCost()
 
     def for_probing(self) -> Self:
@@ -87,7 +87,7 @@ class OptimizerConfig:
 
     @classmethod
     def rate_at_width(cls, width: int) -> float | None:
-        """What ``lr: auto`` means for a network of this width; None if there is no rule."""
+        """The learning rate for ``lr: auto`` at this network width; None if there is no rule."""
         return None
 
     def cooldown_start(self, steps: int) -> int | None:
@@ -207,7 +207,7 @@ def deepspeed_settings(
 
     Args:
         config: sharding and precision.
-        optimizer: its hyperparameters. ``Engine`` sets the learning rate at every step, and
+        optimizer: the optimizer's settings. ``Engine`` sets the learning rate at every step, and
             replaces AdamW's update by that of any other optimizer.
         elements: number of trainable parameters, an upper bound for buckets.
         accumulation: backward passes in a step.
@@ -286,7 +286,7 @@ class KernelFlags:
         )
 
     def for_metrics(self) -> "KernelFlags":
-        """Full float32, with kernels that are not chosen by timing them."""
+        """A copy of the flags for computing metrics, with TF32 and cuDNN autotuning off."""
         return replace(self, autotune=False, tf32=False)
 
     @contextmanager

@@ -79,12 +79,12 @@ class Sharding:
         return list(self._optimizer.single_partition_of_fp32_groups)
 
     def moments(self, kind: str) -> list[Tensor]:
-        """One of :attr:`states`, parallel to :meth:`weights`; zeros before the first step."""
+        """The optimizer state ``kind``, laid out like :meth:`weights`; zero before any step."""
         return [self._state(flat)[kind] for flat in self.weights()]
 
     @property
     def steps(self) -> int:
-        """Updates that the optimizer has made."""
+        """The number of updates that the optimizer has made."""
         return int(self._state(self.weights()[0])["step"])
 
     @steps.setter

@@ -15,27 +15,27 @@ class Slice(NamedTuple):
 
     weight: Tensor
     gradient: Tensor
-    """Accumulated, averaged over processes, clipped and finite. An update may overwrite it."""
+    """The accumulated gradient: averaged over processes, clipped, finite. May be overwritten."""
     states: tuple[Tensor, ...]
-    """In the order of the config's ``states``; zero before the first update."""
+    """The optimizer state, in the order of the config's ``states``; zero before any update."""
 
 
 @dataclass(frozen=True, kw_only=True)
 class Update:
-    """One call of an optimizer, which every process makes, even one without slices."""
+    """The inputs of one optimizer call. Every process makes the call, even if it has no slices."""
 
     slices: Mapping[str, Slice]
-    """By the name of the parameter."""
+    """This process's parameter slices, by parameter name."""
     lr: float
     steps: Tensor
-    """Number () of earlier steps, on the device of the slices."""
+    """The number of earlier steps, as a scalar on the device of the slices."""
     group: int
-    """ZeRO 3 updates a large network in several groups of parameters; otherwise 0."""
+    """The index of the parameter group; 0 unless ZeRO 3 splits a large network into several."""
 
 
 @dataclass(frozen=True, kw_only=True)
 class UpdateCost:
-    """What an optimizer adds to AdamW's step on the slowest process, for ``pvvae plan``."""
+    """An optimizer step's cost beyond AdamW's on the slowest process, for ``pvvae plan``."""
 
     flops: int = 0
     """FLOPs of matrix products, in the engine's precision."""
@@ -50,7 +50,7 @@ class UpdateCost:
 
 
 def pending_update(sharding: Sharding) -> Update:
-    """The update that DeepSpeed is asking its inner optimizer for, which counts as a step."""
+    """Collect the inputs of the update that DeepSpeed is requesting, and advance the step count."""
     settings: dict[str, Any]
     (settings,) = sharding.inner.param_groups
     weights, asked = sharding.weights(), {id(flat) for flat in settings["params"]}

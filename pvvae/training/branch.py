@@ -47,7 +47,7 @@ FITTED = ("baseline/*", "latents.json", GENERATOR, "clips/*_start.npy")
 
 @runtime_checkable
 class Branching(Protocol):
-    """What a branch needs of a training stage's config."""
+    """The parts of a training config that are needed to branch from another run's checkpoint."""
 
     @property
     def run(self) -> str: ...
@@ -128,7 +128,7 @@ def start_branch(config: Branching, *, stage: str) -> None:
 
 
 def longer_from(config: Branching) -> int:
-    """The step from which the run in a config's own folder can go on to more ``steps``.
+    """The checkpoint step from which the run in ``config.run`` can be extended to more ``steps``.
 
     Raises:
         ConfigError: with the reason, as a part of a sentence, if there is no such step.
@@ -154,8 +154,8 @@ def longer_from(config: Branching) -> int:
 
 
 def replace_by_longer(trunk: Path, run: Path, *, step: int, steps: int) -> None:
-    """Fill ``run`` as if the run that was moved from there to ``trunk`` had had ``steps`` from the
-    start, and had been interrupted at ``step``."""
+    """Set up ``run`` to extend its earlier, shorter run, which has been moved to ``trunk``. The
+    folder then looks like that of a run of ``steps`` steps that was interrupted at ``step``."""
     stored = read_config(trunk) | {"steps": steps}
     write_text(run / "config.yaml", yaml.safe_dump(stored, sort_keys=False))
     # data.json says how the run crops its videos, which must not change halfway.

@@ -22,22 +22,22 @@ PSNR_DROP = 4.0
 """Decibels below the best PSNR at which a VAE has collapsed. Ours: the healthy curves in
 docs/results dip by up to 3.5 dB, when a new stage raises the learning rate again."""
 START_ALLOWANCE = 1.0
-"""Further decibels if the best step had another objective: it is step 0, or it came before the GAN,
-which trades PSNR for texture. Ours."""
+"""The extra PSNR drop allowed, in dB, if the best step had another objective: it is step 0, or it
+came before the GAN, which trades PSNR for texture. Our choice."""
 GREY_PSNR = 10.0
-"""Roughly the PSNR of a VAE that returns grey. One that is near it has less to lose."""
+"""Roughly the PSNR of a VAE that outputs grey. Near it, a smaller drop counts as a collapse."""
 FLOW_RISE = 1.0
 """Decibels (26%) above the best flow loss at which a denoiser has collapsed. Ours: a trained one
 that forgets everything loses only about 3 dB."""
 TRAINING_MARGIN = 1.75
-"""Factor on these limits for the training loss, which varies with the clips of each step. Ours."""
+"""Our factor that widens the collapse limits for the training loss, which varies with the batch."""
 WINDOW = 20
 """The fewest steps over which the training loss is averaged. It is also the number of first steps
 in which the limits are doubled, because a new optimizer disturbs trained weights. Ours."""
 LASTING = 3
 """Collapsed validations in a row after which a run is not expected to recover by itself. Ours."""
 LARGE_LOGIT = 100.0
-"""Attention logit above which the attention is blamed. Ours: bf16 has steps of 0.5 there."""
+"""Attention logit above which a collapse is blamed on attention. Ours: bf16 steps are 0.5 there."""
 
 LOWER_RATE = "a lower optimizer.lr"
 DENOISER_KEYS = "denoiser.qk_norm=true (from scratch), engine.gradient_clipping=0.1"
@@ -45,7 +45,7 @@ DENOISER_KEYS = "denoiser.qk_norm=true (from scratch), engine.gradient_clipping=
 
 @dataclass(frozen=True, kw_only=True)
 class Verdict:
-    """The state of a run at one validation."""
+    """The collapse detector's assessment of a run at one validation."""
 
     healthy_step: int = 0
     """The latest validation that showed no sign of a collapse, to which the run may return."""
@@ -57,7 +57,7 @@ class Verdict:
     overfits: bool = False
     """Whether the validation is far worse than the best, while the training loss is better."""
     finding: str = ""
-    """What is far worse than at which step, as a part of a sentence."""
+    """A clause for messages that compares the degraded metric with its value at the best step."""
     advice: str = ""
     """The likely cause and the keys to change, as a part of a sentence."""
 
@@ -77,7 +77,7 @@ class CollapseDetector:
     """Follows the lines of a run's log, and gives a verdict at each validation."""
 
     def __init__(self, *, gan_start: int | None = None, start: int = 0) -> None:
-        """Lines up to a positive ``start`` are ignored, because the run had other data then."""
+        """Ignore log lines up to step ``start``, if positive, since the run had other data then."""
         self._gan_start, self._start = gan_start, start
         self._train: Line = {}
         self._losses: list[tuple[int, float]] = []
@@ -89,7 +89,7 @@ class CollapseDetector:
         self.verdict = Verdict(healthy_step=start, best_step=start)
 
     def replay(self, lines: Iterable[Line], *, every: int) -> None:
-        """Follow a stored log. A run without held-out clips is judged ``every`` steps."""
+        """Process a stored log. Without validations, check for a collapse every ``every`` steps."""
         has_validations = False
         for line in lines:
             if line["kind"] == "held_out":
@@ -101,14 +101,14 @@ class CollapseDetector:
                     self.judge(line["step"], {})
 
     def add(self, step: int, train: Line) -> None:
-        """Take a line of training losses."""
+        """Record the training loss from one log line."""
         loss = train.get("flow", train.get("mse"))
         if isinstance(loss, float) and step > self._start:
             self._train = train
             self._losses.append((step, loss))
 
     def judge(self, step: int, held_out: Line) -> Verdict:
-        """Take a validation, which is empty without held-out clips."""
+        """Check a validation for a collapse. ``held_out`` is empty without held-out clips."""
         if self._start and step <= self._start:
             return self.verdict
         self._is_denoiser = "flow" in held_out or "flow" in self._train
@@ -153,7 +153,7 @@ class CollapseDetector:
         self._previous = now
 
     def _mean_loss(self, until: int) -> tuple[float, int]:
-        """The training loss in decibels over a window up to a step, and the step before it."""
+        """The mean loss in dB over the window up to ``until``, and the logged step before it."""
         losses: list[float] = []
         before = 0
         for step, loss in reversed(self._losses):

@@ -28,7 +28,7 @@ from pvvae.training.training_log import TrainingLog
 
 
 class Saver:
-    """Saves at the last step, at a new best, at set steps, by time, and before leaving."""
+    """Saves checkpoints at the last step, at a new best, at set steps or times, and on a stop."""
 
     def __init__(
         self,
@@ -55,7 +55,7 @@ class Saver:
             self._save(0, score)
 
     def after_step(self, done: int, *, score: float | None, skipped: bool) -> None:
-        """Save if there is a reason; a collective call.
+        """Save a checkpoint if one is due after ``done`` steps; a collective call.
 
         Raises:
             ConfigError: if an earlier checkpoint could not be written.
@@ -170,7 +170,7 @@ class LoopConfig:
 
     @property
     def least_minutes(self) -> float | None:
-        """``min_checkpoint_minutes``, where it applies."""
+        """``min_checkpoint_minutes`` if ``checkpoint_every`` has its default; otherwise None."""
         is_default = self.checkpoint_every == LoopConfig.checkpoint_every
         return self.min_checkpoint_minutes if is_default else None
 
@@ -303,9 +303,9 @@ def write_snapshot(
 
 @dataclass(frozen=True, kw_only=True)
 class TuningConfig:
-    """What ``tune=true`` sets. It needs ``pvvae`` or slurm.sbatch to start the run.
+    """The tuning settings of ``tune=true``. The run must be started by ``pvvae`` or slurm.sbatch.
 
-    With it, a run asks its launcher for the fastest options.
+    With them, a run asks its launcher for the fastest options.
     """
 
     folder: str

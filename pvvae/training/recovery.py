@@ -19,7 +19,7 @@ from pvvae.training.training_log import TrainingLog
 
 
 class BestStep:
-    """Follows the validation scores. Each new best is saved, so a resumed run finds it again."""
+    """Tracks the best validation score for early stopping. Each new best is saved, for resuming."""
 
     def __init__(
         self,
@@ -32,8 +32,8 @@ class BestStep:
     ) -> None:
         """Stop after ``patience`` validations, ``every`` steps apart, that bring no new best.
 
-        Step 0 is given the whole ``warmup`` to be beaten. A GAN usually lowers the score, so scores
-        from before a later ``gan_start`` do not compete.
+        While step 0 is the best, patience counts from the end of ``warmup``. A GAN usually lowers
+        the score, so scores from before a positive ``gan_start`` are ignored.
         """
         self._run, self._wait = run, None if patience is None else patience * every
         self._every, self._warmup, self._has_gan = every, warmup, gan_start is not None
@@ -44,7 +44,7 @@ class BestStep:
         self._score = -math.inf
 
     def load(self, step: int) -> None:
-        """Continue from the checkpoints up to ``step``; a collective call."""
+        """Restore the best step and score from checkpoints up to ``step``; a collective call."""
         if self._wait is None:
             return
         found = distributed.from_main(
@@ -61,7 +61,7 @@ class BestStep:
             )
 
     def improves(self, step: int, score: float | None) -> bool:
-        """Note the score after ``step``; whether it is the new best, which must be saved."""
+        """Record the score after ``step``; return whether it is a new best, which must be saved."""
         if self._wait is None or score is None or step < self.since or not score > self._score:
             return False
         self.step, self._score = step, score
@@ -144,12 +144,12 @@ class Recovery:
         return self._start(found.step, rollbacks=self._rollbacks(until=found.step))
 
     def must_roll_back(self, *, skipped: bool) -> bool:
-        """Count a step; whether too many in a row have been skipped."""
+        """Record a step, and return whether too many in a row have been skipped."""
         self._skips = self._skips + 1 if skipped else 0
         return self._skips == self._max_skips
 
     def has_collapsed(self, *, ends: bool) -> bool:
-        """Report what the latest validation shows; whether the run must roll back.
+        """Print any warning about the latest validation; return whether the run must roll back.
 
         ``ends`` says that the run would otherwise finish now, with no time left to recover.
         """
@@ -182,7 +182,7 @@ class Recovery:
         return False
 
     def fallback_step(self) -> int:
-        """The step up to which a checkpoint must be kept for a collapse. Not a collective call."""
+        """The last healthy step, kept for rollbacks after a collapse, or -1. Not collective."""
         return self._log.collapse.verdict.healthy_step if self._on_collapse == "roll_back" else -1
 
     def roll_back(self, done: int) -> int:

@@ -42,15 +42,15 @@ class TrainingLog:
         self._dead = DeadNetworks(watch.max_dead)
         self._advisers = (DataWait(), SlowSteps(planned)) if distributed.is_main() else ()
         self.collapse = CollapseDetector()
-        """Only the main process's detector knows the lines from before a resume."""
+        """The collapse detector. Only the main process's has seen the log from before a resume."""
 
     def restart(self) -> None:
-        """Forget what was counted before a resume or a rollback."""
+        """Reset the counts of unusable clips and dead-network steps after a resume or rollback."""
         self._trainer.quarantine.restart(share=self._watch.max_unusable)
         self._dead = DeadNetworks(self._watch.max_dead)
 
     def replay(self, *, evaluate_every: int, gan_start: int | None) -> None:
-        """Give the stored lines to a new collapse detector."""
+        """Rebuild the collapse detector from the run's stored log."""
         start = read_provenance(self._run.folder).get(NEW_DATA_STEP, 0)
         self.collapse = CollapseDetector(gan_start=gan_start, start=start)
         self.collapse.replay(read_metrics(self._run.folder), every=evaluate_every)
@@ -106,7 +106,7 @@ class TrainingLog:
         return self._interval.snapshot(replaced=self._replaced(done))
 
     def load(self, checkpoint: Path) -> None:
-        """Continue from a checkpoint."""
+        """Restore the spike detector and the steps not yet logged from a checkpoint."""
         self.monitor.load(checkpoint)
         self._interval.load(checkpoint)
 

@@ -20,13 +20,13 @@ A ratio a/b above 1 means that a is faster. --json writes {"ratios": {"a/b": ...
 
 
 class Bench(Protocol):
-    """What a module of ``launchers.lab.bench`` has."""
+    """The interface of a benchmark module in ``launchers.lab.bench``."""
 
     HELP: str
     EXAMPLE: str
 
     def declare(self, parser: argparse.ArgumentParser) -> None:
-        """Add its options."""
+        """Add the benchmark's command-line options to ``parser``."""
 
     def run(self, arguments: argparse.Namespace) -> dict[str, Any]:
         """Run the benchmark, and return plain data that has the key ``ratios``."""
@@ -55,7 +55,7 @@ BENCHES: dict[str, Bench] = {
 
 
 def add(commands: "Commands") -> None:
-    """Declare the command and one for each bench."""
+    """Declare the command, with a subcommand for each benchmark."""
     bench = add_command(commands, "bench", help="run speed and memory benchmarks", run=lambda _: 0)
     inner = bench.add_subparsers(required=True, metavar="BENCH", parser_class=type(bench))
     for name, module in BENCHES.items():

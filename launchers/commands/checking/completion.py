@@ -46,7 +46,7 @@ def _completion(arguments: argparse.Namespace) -> int:
 
 
 def _actions(parser: argparse.ArgumentParser) -> Iterator[argparse.Action]:
-    """Every word and option of a parser and of the commands below it."""
+    """Yield every argument and option of a parser and, recursively, of its subcommands."""
     for action in parser._actions:  # argparse has no other way to ask
         yield action
         if isinstance(action, argparse._SubParsersAction):

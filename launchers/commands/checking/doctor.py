@@ -37,7 +37,7 @@ for each kind of machine; run the same command again to continue.
 """
 
 RESULTS = Path("runs/doctor.json")
-"""Results of the GPU checks. With a copy, they continue on another machine of the same kind."""
+"""The results file of the GPU checks. Copy it to resume them on a machine of the same kind."""
 
 BUNDLE = Path("pvvae-bundle.txt")
 
@@ -192,7 +192,7 @@ def _doctor(arguments: argparse.Namespace) -> int:
 
 
 def _site_rules() -> Iterator["Finding"]:
-    """The rules of each Slurm partition; not in a job, where every node would ask for them."""
+    """Yield each Slurm partition's rules, except in a job, where every node would query Slurm."""
     from launchers.doctor.findings import Finding
     from launchers.slurm.site import describe_site
 

@@ -20,13 +20,13 @@ if TYPE_CHECKING:
 ENCODED = """
   Latents   Encoded on the way by the VAE in fp32, at the same part of {fp32:.0f} TFLOP/s. Its
             convolutions may be faster (TF32)."""
-"""A further assumption in the plan of a Latte that has no cached latents."""
+"""A note added to the plan of a Latte that encodes its clips on the fly, without cached latents."""
 UNKNOWN = """
   Latents   Encoded on the way by a VAE that is not there yet: its work and memory do not count."""
-"""Replaces that assumption if neither a run nor a config describes the VAE."""
+"""The note that replaces ``ENCODED`` if neither a run nor a config describes the VAE."""
 ON_GPUS = "run this on a GPU node, or submit launchers/slurm.sbatch CONFIG --measure"
 FABRIC = "8x400G"
-"""What a node of eight H100s has, as NVIDIA sells them."""
+"""The default interconnect (ports x Gbit/s): that of NVIDIA's node with eight H100s."""
 INDENT = 12
 """The indentation of a plan's assumptions."""
 EXAMPLE = """\
@@ -171,7 +171,7 @@ def _measure(arguments: argparse.Namespace, config: object) -> int:
 
 
 def _check_on_cpus(command: "StageCommand") -> None:
-    """Say that CPUs are timed, as on a login node by mistake, and refuse what cannot fit.
+    """Warn that CPUs will be timed, as on a login node, and refuse a stage that exceeds memory.
 
     A GPU that runs out of memory raises an error. Here the kernel would kill the trial after
     minutes of work, or another user's process.
@@ -272,10 +272,10 @@ def _machines(arguments: argparse.Namespace, config: object) -> "Machines":
 
 
 def _fabric(words: str) -> float:
-    """Bytes a second of what ``--fabric`` describes: 8x400G are eight ports of 400 Gbit/s.
+    """Parse ``--fabric`` into bytes per second; 8x400G means eight ports of 400 Gbit/s.
 
     Raises:
-        ConfigError: for anything else.
+        ConfigError: if the value has another form.
     """
     found = re.fullmatch(r"(?:([1-9][0-9]?)x)?([1-9][0-9]{0,3})G", words)
     if found is None:

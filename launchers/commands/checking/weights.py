@@ -118,7 +118,7 @@ def _facts(source: "WeightFile | Download", cache: Path) -> dict[str, Any]:
 
 
 def _shown(facts: Mapping[str, Any]) -> str:
-    """The facts as lines for a terminal."""
+    """Format a weight file's state, source and licence for the terminal."""
     here = facts["sha256_here"]
     known = facts["sha256"] or ("not known" if here is None else f"not known; here {here}")
     rows = {

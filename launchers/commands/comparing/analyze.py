@@ -77,7 +77,7 @@ examples:
 
 
 def add(commands: "Commands") -> None:
-    """Declare the command and what it analyses."""
+    """Declare the command, with a subcommand for each analysis."""
     analyze = add_command(
         commands,
         "analyze",

@@ -24,7 +24,7 @@ if TYPE_CHECKING:
 
 
 def show_plan(plan: "TablePlan", *, commands: bool) -> None:
-    """Print the title and what is missing; with ``commands``, every one as one would type it."""
+    """Print the table's title, each row's missing inputs and, optionally, the commands to run."""
     from launchers.jobs.command import typed
 
     print(plan.title)
@@ -69,7 +69,7 @@ EXAMPLE = "example:\n  pvvae evaluate reconstruction configs/tables/table2.yaml 
 
 
 def add(commands: "Commands") -> None:
-    """Declare the command and one for each table."""
+    """Declare the command, with a subcommand for each table."""
     evaluate = add_command(
         commands,
         "evaluate",

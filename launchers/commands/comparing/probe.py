@@ -30,7 +30,7 @@ WRITTEN = ["index.html", "analysis.json", "results.json", "table.md", "table.tex
 
 
 def add_trained(commands: "Commands", name: str, *, help: str, more: str, run: RunCommand) -> None:
-    """Declare a probe with a trained head."""
+    """Declare the subcommand of a probe that trains a head on frozen features."""
     probe = add_command(
         commands,
         name,
@@ -109,17 +109,17 @@ def add_trained(commands: "Commands", name: str, *, help: str, more: str, run: R
 
 
 def add_shown(probe: "Parser") -> None:
-    """Declare how many clips a page shows."""
+    """Add ``--shown``, the number of clips that the report displays."""
     probe.add_argument(
         "--shown", type=number(Number), default=6, metavar="N", help="clips on the page; default: 6"
     )
 
 
 def claim_probe(arguments: argparse.Namespace) -> None:
-    """Claim the probe's output folder.
+    """Mark the output folder as belonging to this probe.
 
     Raises:
-        ConfigError: if something else is there.
+        ConfigError: if the probe would overwrite files that are not its own.
     """
     claim_pages(arguments, f"probe {arguments.probe}", WRITTEN)
 
@@ -128,7 +128,7 @@ def probed_sources(arguments: argparse.Namespace) -> "list[list[FeatureSource]]"
     """The feature sources of each RUN, followed by raw pixels if ``--pixels`` is given.
 
     Raises:
-        ConfigError: if a network cannot be had, has no such block, or does not take the clips.
+        ConfigError: if a network cannot be loaded, has no such block, or cannot process the clips.
     """
     from pvvae.workflows.lab.probes.features import DEFAULT_TIME, PixelFeatures, open_sources
 
@@ -178,7 +178,7 @@ def write_results(found: "Sequence[Results]", out: Path) -> None:
     """Write OUT/results.json, which studies read, if only one network was probed.
 
     Raises:
-        ConfigError: if the disk is full or refuses.
+        ConfigError: if the disk is full or not writable.
     """
     from pvvae.metrics.results import FILE
 
@@ -283,7 +283,7 @@ examples:
 
 
 def add(commands: "Commands") -> None:
-    """Declare the command and what it probes."""
+    """Declare the command, with a subcommand for each probe."""
     probe = add_command(
         commands,
         "probe",

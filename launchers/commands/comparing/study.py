@@ -189,7 +189,7 @@ def _warn(lines: list[str], file: TextIO) -> None:
 
 
 def _without_stored(asked: "StudyRequest", file: TextIO) -> "StudyRequest":
-    """The request without the cells that are finished, although their runs are not here."""
+    """Drop from the request the cells that have a stored outcome but whose runs are missing."""
     from dataclasses import replace
 
     from launchers.closing import counted
@@ -226,10 +226,11 @@ def _examine(asked: "StudyRequest", arguments: argparse.Namespace) -> None:
 
 
 def _shortcomings(asked: "StudyRequest", *, pilot: bool) -> list[str]:
-    """Why the study cannot answer its questions. Only pilots, released and begun ones may run.
+    """List the reasons why the study's design cannot answer its questions.
 
     Raises:
-        ConfigError: with the first reason, if the study is none of those.
+        ConfigError: for a reason that is not inherited, unless the study is a pilot, is released,
+            or has already begun.
     """
     from pvvae.workflows.study.answerable import inherited_shortcomings, is_released, shortcomings
 

@@ -36,7 +36,7 @@ FEATURED = {
         "tube/continuation.yaml",
     ),
 }
-"""What a terminal shows by default for each way in, beginning with the config in the help."""
+"""The configs that a terminal lists by default, by use case; the one in the help comes first."""
 GIVEN_TO = {
     "run": "train",
     "commands": "pipeline",
@@ -44,10 +44,10 @@ GIVEN_TO = {
     "factors": "study",
     "laws": "study",
 }
-"""The command that takes a config, by the key that shows its kind."""
+"""The command that runs a config, by the top-level key that identifies the config's kind."""
 RUNNABLE = re.compile(rf"^({'|'.join(GIVEN_TO)}):", re.MULTILINE)
-"""A stage's config has a run folder, a pipeline commands, a table subjects, a study factors or
-laws; a fragment none."""
+"""Matches the top-level key that marks a config as runnable: that of a stage, pipeline, table or
+study (see ``GIVEN_TO``). Config fragments have none."""
 
 
 def add(commands: "Commands") -> None:
@@ -78,7 +78,7 @@ def add(commands: "Commands") -> None:
 
 
 def runnable_configs() -> list[Path]:
-    """Shipped YAML files that a command can run: folder by folder, in the order of the method."""
+    """The shipped YAML files that a command can run, sorted by folder and then by stage order."""
     files = (path for path in SHIPPED_CONFIGS.rglob("*.yaml") if RUNNABLE.search(path.read_text()))
     return sorted(files, key=lambda path: (path.parent, stage_order(_stage(path)), _number(path)))
 
@@ -91,7 +91,7 @@ def _stage(path: Path) -> str:
 
 
 def _number(path: Path) -> tuple[int, str]:
-    """Order of names: 8gb before 16gb, and names without a number after those."""
+    """Sort key by a file name's leading number: 8gb before 16gb, and names without one last."""
     number = re.match(r"\d+", path.name)
     return (int(number[0]) if number else sys.maxsize), path.name
 

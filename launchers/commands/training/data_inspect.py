@@ -149,8 +149,8 @@ def _balance(stage: "Stage", flops: "list[MicroBatchFlops]") -> str:
 
 
 def _mixed(data: "DataConfig", shown: "ShardIndex") -> "list[tuple[MoreData, ShardIndex]]":
-    """The folders that a config draws from; what is inspected takes the place of ``data.train``,
-    unless it is another of them.
+    """The config's training folders, each with its index. The inspected data set ``shown`` replaces
+    ``data.train``, unless it is already one of the folders.
 
     Raises:
         ConfigError: if one of the others has no shards.

@@ -81,7 +81,7 @@ and without held-out videos the shards are in OUT itself.
 
 
 def add(commands: "Commands") -> None:
-    """Declare both commands."""
+    """Declare ``pvvae data prepare`` and ``pvvae data pack``."""
     prepare = add_command(
         commands,
         "prepare",
@@ -151,7 +151,7 @@ def add(commands: "Commands") -> None:
 
 
 def _part(word: str) -> tuple[int, int]:
-    """``2/16`` as two numbers."""
+    """Parse a value of ``--part``, such as ``2/16``, into (part, number of parts)."""
     part, _, parts = word.partition("/")
     if not (part.isdecimal() and parts.isdecimal() and 1 <= int(part) <= int(parts)):
         raise argparse.ArgumentTypeError(f"must be like 2/16, got {word!r}")
@@ -265,7 +265,7 @@ def _column(word: str) -> tuple[str, str]:
     """Split a value of ``--columns`` into the column's role and its name.
 
     Raises:
-        ConfigError: if the word is written otherwise.
+        ConfigError: if the value is not ROLE=NAME with a known role.
     """
     what, equals, name = word.partition("=")
     if not equals or what not in COLUMNS:

@@ -35,7 +35,7 @@ NEXT = {
     "latents": ("pvvae train LATTE.yaml latents={run}",),
     "denoiser": ("pvvae sample --run {run}",),
 }
-"""Commands to suggest, by the output of a run."""
+"""The commands to suggest after a run, by the kind of output that it produced."""
 PAGE = "pvvae report {runs}"
 
 

@@ -17,13 +17,13 @@ if TYPE_CHECKING:
     from pvvae.run.interface import Output
 
 MORE = "runs/index.html"
-"""Where `pvvae report --out FOLDER/runs` writes; linked if it is there."""
+"""The page that `pvvae report --out FOLDER/runs` writes. The demo links to it if it exists."""
 TRAINED_ON: "dict[Output, str]" = {
     "video_vae": "predictive",
     "decoder": "decoder_finetune",
     "denoiser": "latte",
 }
-"""The quickstart's run folders, which ``--after`` shows, by what they hold."""
+"""The names of the quickstart's run folders, which ``--after`` shows, by kind of network."""
 
 EXAMPLE = """\
 examples:
@@ -130,8 +130,8 @@ def _pictures(box: "Box", arguments: argparse.Namespace) -> int:
 
 
 def _named(arguments: argparse.Namespace) -> Path:
-    """The box as an output folder records it. The project's own count as one, so that a page that
-    an earlier release wrote is replaced without --overwrite."""
+    """The path of the model folder to record in the output folder. All bundled models share one
+    path, so that a page from an earlier release is replaced without --overwrite."""
     from pvvae.pretrained.box import SHIPPED
 
     return Path(arguments.box or SHIPPED).resolve()

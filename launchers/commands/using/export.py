@@ -57,7 +57,7 @@ OPTIONS = {
     "--stream": GRAPHS,
     "--vae": PIPELINES,
 }
-"""Options that not every format has."""
+"""The format-specific options, each with the export formats that accept it."""
 UNFINISHED = ".unfinished"
 """The file that marks a folder while it is being exported."""
 
@@ -220,7 +220,7 @@ def _is_unfinished(out: Path, *, generates: bool) -> bool:
 
 @contextmanager
 def _unfinished(out: Path) -> Iterator[None]:
-    """Mark a folder while it is filled. An export that fails before it writes leaves nothing."""
+    """Mark ``out`` as unfinished during an export; undo that if it fails before writing a file."""
     if out.is_file():
         raise ConfigError(f"{out}: is a file; name a folder")
     existed, before = out.exists(), names_in(out) | {UNFINISHED}
@@ -289,7 +289,7 @@ def _weights(arguments: argparse.Namespace, *, generates: bool) -> int:
 
 
 def _pipeline(arguments: argparse.Namespace) -> int:
-    """A generator and its VAE, as a pipeline of diffusers."""
+    """Export a generator and its VAE as a diffusers pipeline."""
     from pvvae.denoiser.generator import export_generator, open_as_scored
 
     a = arguments
@@ -334,7 +334,7 @@ def _wan(arguments: argparse.Namespace) -> int:
 
 
 def _pretrained(arguments: argparse.Namespace) -> int:
-    """``config.json`` and the weights, and in a standalone folder the code too."""
+    """Export a VAE as ``config.json`` and weights; the standalone format adds its code."""
     from pvvae.autoencoder.export.standalone import write_standalone
 
     vae = _autoencoder(arguments)
@@ -370,7 +370,7 @@ def _backbone(arguments: argparse.Namespace) -> int:
 
 
 def _graphs(arguments: argparse.Namespace) -> int:
-    """Encoder and decoder as graphs."""
+    """Export the encoder and the decoder as fixed-shape ONNX or torch.export graphs."""
     from pvvae.autoencoder.export.folder import check_installed, write_graphs
     from pvvae.autoencoder.export.graphs import Size, stream, whole_clip
 

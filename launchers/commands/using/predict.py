@@ -27,7 +27,7 @@ the right. The bar above turns from grey to orange when the prediction begins.
 """
 
 OBSERVED, PREDICTED = (128, 128, 128), (255, 140, 0)
-"""RGB of the bar; ours: apart in brightness too, for eyes that cannot tell the colours."""
+"""RGB colours of the bar above the video. They also differ in brightness, for the colour-blind."""
 
 
 def add(commands: "Commands") -> None:
@@ -137,7 +137,7 @@ def _first_clip(video: Path, frames: int) -> "Frames":
 
 
 def _predicted(model: "Autoencoder", clip: "Frames", *, observed: int, seed: int) -> "Frames":
-    """A clip of any size, as predicted from its first frames; warnings become plain lines."""
+    """Predict a clip of any size from its first frames, and print any warnings as plain lines."""
     import torch
 
     from pvvae.autoencoder.long_video import fill
@@ -189,7 +189,7 @@ def side_by_side(truth: "Frames", predicted: "Frames", *, observed: int) -> "Fra
 
 
 def _repeated(clip: "Frames", observed: int) -> "Frames":
-    """``clip`` with its last observed frame instead of those after it."""
+    """The baseline prediction: ``clip`` with its last observed frame repeated to the end."""
     import numpy as np
 
     return np.concatenate(

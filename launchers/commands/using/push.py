@@ -101,7 +101,7 @@ def _push(arguments: argparse.Namespace) -> int:
 
 
 def _write_vae(arguments: argparse.Namespace, folder: Path) -> tuple[str, str]:
-    """Fill ``folder`` with a VAE; its card, and the commit message."""
+    """Export a VAE to ``folder``, and return its model card and the commit message."""
     from pvvae.autoencoder import Autoencoder
     from pvvae.pretrained.runs import checkpoint_of
     from pvvae.workflows.report.model_cards import model_card
@@ -115,7 +115,7 @@ def _write_vae(arguments: argparse.Namespace, folder: Path) -> tuple[str, str]:
 
 
 def _write_generator(arguments: argparse.Namespace, folder: Path) -> tuple[str, str]:
-    """Fill ``folder`` with a generator's pipeline; its card, and the commit message."""
+    """Export a generator's pipeline to ``folder``; return its model card and commit message."""
     from pvvae.denoiser.generator import export_generator, open_as_scored
     from pvvae.pretrained.runs import checkpoint_of
     from pvvae.run.folder import is_run
@@ -133,7 +133,7 @@ def _check_hub_id(repo: str) -> None:
     """Refuse a repository name that is not of the form OWNER/NAME.
 
     Raises:
-        ConfigError: saying how one is written.
+        ConfigError: showing the expected form.
     """
     if not re.fullmatch(r"[\w-][\w.-]*/[\w-][\w.-]*", repo, re.ASCII):
         raise ConfigError(f"{shown(repo)}: a repository of the hub is written OWNER/NAME")

@@ -134,7 +134,7 @@ def _reconstruct(arguments: argparse.Namespace) -> int:
 
 
 def _opened(source: Path) -> "tuple[PredictiveVAE, WeightFacts]":
-    """The VAE on this process's device, and the clips that it was trained on, if it is ours."""
+    """Load a VAE onto this process's device, with its training clip sizes if pvvae trained it."""
     from pvvae import distributed
     from pvvae.pretrained.runs import load_vae, trained_frames, trained_sizes
     from pvvae.pretrained.scored_runs import scored_vae
@@ -169,7 +169,7 @@ def _within_memory(
     wanted: "Cuts",
     timeline: "Timeline",
 ) -> "tuple[list[float], str | None, ArtefactWatcher]":
-    """Write the result with cuts that fit, and start again with smaller ones if they do not."""
+    """Reconstruct in chunks and tiles that fit in memory, retrying with smaller ones on OOM."""
     from pvvae.run.progress import say
 
     def fitted(room: int) -> "Cuts":
@@ -200,7 +200,7 @@ def _within_memory(
 
 
 def _say_too_little(arguments: argparse.Namespace, *, needed: int, room: int) -> None:
-    """Refuse a budget that cannot be kept. Without one, warn and try, since this is an estimate."""
+    """Raise if the memory needed exceeds ``--memory``; otherwise warn, as it is an estimate."""
     from pvvae.run.progress import say
 
     total, remedy = needed + memory_budget.held(), _remedy(arguments)
@@ -231,7 +231,7 @@ def _as_options(cuts: "Cuts") -> str:
 def _write(
     arguments: argparse.Namespace, rebuilder: "Rebuilder", timeline: "Timeline"
 ) -> "tuple[list[float], str | None, ArtefactWatcher]":
-    """Write the reconstruction. Return each frame's PSNR, a note on them, and the watcher."""
+    """Write the reconstruction; return per-frame PSNRs, any caveat, and the artefact watcher."""
     import torch
 
     from pvvae.autoencoder.long_video import psnr_of_levels

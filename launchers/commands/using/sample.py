@@ -36,14 +36,14 @@ image, cropped and scaled to its size. A folder gives one sample for each file, 
 
 
 WORK = ".run"
-"""The run folder beside the samples, for resuming. It is hidden, since it is no study's stage."""
+"""The run folder beside the samples, used for resuming. Hidden, as it is not a stage of a study."""
 
 NUM = 8
-"""Videos that are generated from noise by default."""
+"""The default number of videos to generate from noise."""
 
 
 NAMES = (6 * "[0-9]" + "*", "contact_sheet.mp4")
-"""Patterns of what is written: a file or a folder of each sample, and the sheet."""
+"""Glob patterns of the outputs: each sample's file or folder, and the contact sheet."""
 
 
 def add(commands: "Commands") -> None:
@@ -242,10 +242,10 @@ def _sample(arguments: argparse.Namespace) -> int:
 
 
 def _make_room(config: "Config", *, overwrite: bool) -> "Config":
-    """Check the folder for other samples, or delete them. Return the config to run.
+    """Refuse existing samples that do not match, or delete them if allowed; return the config.
 
     Raises:
-        ConfigError: if it holds other samples, and they may not be replaced.
+        ConfigError: if the folder has samples that do not match, and ``overwrite`` is false.
     """
     from pvvae.denoiser.samples import FORMERLY_UNSAFE, sample_stems
     from pvvae.run.folder import is_begun, read_config
@@ -282,7 +282,7 @@ def _make_room(config: "Config", *, overwrite: bool) -> "Config":
 
 
 def _other_samples(config: "Config") -> str:
-    """Why the samples in the folder are not those of ``config``; empty if they are, or none is."""
+    """Why the folder's samples do not match ``config``; empty if they do, or if there are none."""
     from pvvae.run.inputs import OutOfDateError
     from pvvae.run.resume import check_same_config
     from stages import program
@@ -299,7 +299,7 @@ def _other_samples(config: "Config") -> str:
 
 
 def _anywhere(source: Path) -> str:
-    """A name for ``source`` that holds in any working folder."""
+    """The absolute path of ``source``; a model name such as ``box:NAME`` is returned unchanged."""
     return str(source if str(source).startswith(NAMED) else source.resolve())
 
 
@@ -307,7 +307,7 @@ def _formats(text: str) -> "tuple[Shown, ...]":
     """Parse the comma-separated value of ``--format``.
 
     Raises:
-        ConfigError: for one that is not known.
+        ConfigError: if a format is unknown, or none is given.
     """
     from pvvae import config as codec
     from pvvae.denoiser.samples import Shown

@@ -31,7 +31,7 @@ ITERATIONS = 5
 ADAMW_RMS = 0.2
 """Typical root mean square of AdamW's update at a rate of 1 (Liu et al.)."""
 RATE_AT_WIDTH_ONE = 0.512
-"""Ours: see the sweeps over widths in docs/results.md."""
+"""Muon's ``lr: auto`` is this divided by the width; from our sweeps in docs/results.md."""
 
 
 @register(OptimizerConfig, "muon")
@@ -49,7 +49,7 @@ class MuonConfig(OptimizerConfig):
 
     @classmethod
     def rate_at_width(cls, width: int) -> float:
-        """Proportional to 1 / width.
+        """The learning rate for ``lr: auto``, proportional to 1 / width.
 
         1 / sqrt(width) would preserve the update's spectral norm, but the best rates fell faster.
         """
@@ -79,7 +79,7 @@ class MuonConfig(OptimizerConfig):
 
 
 class Muon:
-    """Updates the slices of one process."""
+    """Applies the Muon update to the parameter slices that this process holds."""
 
     def __init__(
         self, config: MuonConfig, network: nn.Module, sharding: Sharding, engine: EngineConfig
@@ -131,7 +131,7 @@ class Muon:
 
 
 def orthogonalised(matrices: Tensor, *, eps: float) -> Tensor:
-    """Matrices (n, rows, columns) with nearly equal singular values and an RMS of about 0.2.
+    """Approximately orthogonalise matrices (n, rows, columns), scaled to an RMS of about 0.2.
 
     Rows and columns of zeros stay zero, and so does a whole matrix.
     """
@@ -154,7 +154,7 @@ def _cost(
     rank: int,
     engine: EngineConfig,
 ) -> UpdateCost:
-    """The work of one process in one round."""
+    """Estimate one process's cost of orthogonalising its matrices in one round of exchanges."""
     width = 2 if engine.precision == "bf16" else 4
     flops = elements = travelling = 0
     for matrix in chain(*batches):

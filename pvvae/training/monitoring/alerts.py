@@ -8,9 +8,9 @@ from pvvae.errors import ConfigError
 # --- Waiting for data
 
 WAIT_SHARE = 0.25
-"""Share of the time above which waiting is worth a remedy. Ours."""
+"""The fraction of time spent waiting for data above which a run warns. Our choice."""
 WAITING_SECONDS = 300.0
-"""How long it must last. Ours: longer than workers take to start and a page cache to fill."""
+"""Seconds of slow loading before the warning. Ours: enough for workers and caches to warm up."""
 
 
 class DataWait:
@@ -38,14 +38,14 @@ class DataWait:
 # --- Slow steps
 
 SLOW_FACTOR = 2.0
-"""How many times as long as planned a step may take. Ours: more than a plan is expected to err."""
+"""Ratio of actual to planned step time at which a run warns. Ours: above a plan's usual error."""
 SLOW_SECONDS = 600.0
-"""How long it must last. Ours: longer than compiling and autotuning take."""
+"""Seconds of slow steps before the warning. Ours: longer than compiling and autotuning take."""
 STRAGGLER = 1.5
-"""``slowest_ratio`` above which one process is the likely cause, if it is always the same."""
+"""The ``slowest_ratio`` above which a process that is always the slowest is named as the cause."""
 
 Planned = Callable[[], float | None]
-"""Returns the planned seconds of a step, if they are known. It may take half a minute."""
+"""A function that returns the planned seconds per step, if known. A call may take half a minute."""
 
 
 class SlowSteps:

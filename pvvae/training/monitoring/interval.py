@@ -29,11 +29,11 @@ class RankTime:
     """One process's timings over an interval, in seconds per step."""
 
     step: float
-    """A whole step: nearly the same on all processes, which wait for each other."""
+    """The time of a whole step; nearly equal on all processes, since they wait for each other."""
     data: float
-    """Waiting for data."""
+    """The time spent waiting for data."""
     forward: float
-    """Forward passes. They never wait for other processes, except under ZeRO 3."""
+    """The time in forward passes, which never wait for other processes, except under ZeRO 3."""
 
 
 def slowest(times: Sequence[RankTime]) -> tuple[int, float]:
@@ -73,11 +73,11 @@ def note_ranks(folder: Path, step: int, mine: RankTime) -> dict[str, float]:
 SPIKES_FILE = "spikes.json"
 """The checkpoint file with each series' recent values, so a resumed run finds the same spikes."""
 LEAST_DEVIATION = 1e-10
-"""Below this deviation a series is constant, and rounding would look like spikes. OLMo-core's."""
+"""OLMo-core's standard deviation below which a series counts as constant, to ignore rounding."""
 
 
 class Spikes:
-    """A value spikes if it exceeds its mean over the last steps by many deviations.
+    """Detects spikes: values that exceed their recent mean by many standard deviations.
 
     As in OLMo-core's StabilityMonitorCallback, nothing spikes before the window is full. A spike
     then joins the window, so a new level spikes only for a while. Skipped steps are left out. Every
@@ -85,7 +85,7 @@ class Spikes:
     """
 
     def __init__(self, *, window: int, sigma: float) -> None:
-        """Keep the last ``window`` values of each series; ``sigma`` deviations are too many."""
+        """Flag values ``sigma`` standard deviations above the mean of the last ``window`` ones."""
         self._window, self._sigma = window, sigma
         self._series: dict[str, deque[float]] = {}
 
@@ -192,7 +192,7 @@ def _label(name: str) -> str:
 # --- Means over an interval
 
 UNLOGGED = "unlogged_steps.json"
-"""In a checkpoint taken between two log lines: the steps since the last line."""
+"""The checkpoint file that holds the values of the steps since the last log line."""
 COUNTS = ("clips", "pixels")
 """The values of a step that are summed for the throughput, instead of averaged like losses."""
 
@@ -204,7 +204,7 @@ class _Unlogged:
     values: list[dict[str, float]] = field(default_factory=list)
     norms: list[dict[str, float]] = field(default_factory=list)
     count: int = 0
-    """Steps, including skipped ones."""
+    """The number of steps, including skipped ones."""
     replaced: int = 0
 
 
@@ -219,7 +219,7 @@ class LogInterval:
         spikes: Spikes | None = None,
         peak: float | None = None,
     ) -> None:
-        """Begin without steps.
+        """Start an empty interval.
 
         Args:
             wait: the trainer's timer of waiting for data.
@@ -237,7 +237,7 @@ class LogInterval:
         self.begin()
 
     def begin(self) -> None:
-        """Start the clock of an empty window now, so that earlier work does not count."""
+        """Restart the timers if the interval has no steps yet, so that earlier work is excluded."""
         if self._count == 0:
             self._began = time.perf_counter()
             self._wait.take()

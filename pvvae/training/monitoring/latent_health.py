@@ -11,7 +11,7 @@ from pvvae import distributed
 from pvvae.config.reading import expected_form, read_object
 
 MOMENTS = "latent_moments.json"
-"""In a checkpoint taken between two log lines: each process's sums since the last line."""
+"""The checkpoint file that holds each process's latent moments since the last log line."""
 ACTIVE = 0.01
 """Mean KL (nats) of a channel's elements above which it counts as used. Ours: the number that
 Burda et al. (2016) put on the variance of a unit's mean; a channel below it carries
@@ -83,7 +83,7 @@ def latent_health(
 
 
 def moments_state(moments: Tensor | None) -> dict[str, Any]:
-    """What a checkpoint keeps of moments that are not logged yet, by file; a collective call."""
+    """Gather the moments not yet logged, as checkpoint data by file name; a collective call."""
     if moments is None:
         return {}
     return {MOMENTS: {"ranks": distributed.gather_objects(moments.tolist())}}

@@ -44,7 +44,7 @@ class Stall:
         clock: Callable[[], float] = time.monotonic,
         leave: Callable[[int], None] = os._exit,
     ) -> None:
-        """Begin watching when :meth:`start` is called.
+        """Set up the watchdog, which runs once :meth:`start` is called.
 
         Args:
             folder: where ``stacks_RANK.txt`` is appended to.
@@ -102,7 +102,7 @@ class Stall:
         write_stacks(self.path, f"rank {self._rank}: {quiet:.0f} seconds since {self._what}")
 
     def start(self) -> None:
-        """Check from a thread of its own until :meth:`stop`."""
+        """Check for stalls and hangs in a background thread until :meth:`stop` is called."""
 
         def watch() -> None:
             while not self._end.wait(min(self._seconds, self._hangs or self._seconds) / 10):
@@ -138,7 +138,7 @@ class Profile:
             self.stop()
 
     def stop(self) -> None:
-        """Write what has been recorded, if anything."""
+        """Stop the profiler, if it is running, and write its trace and table."""
         if self._profiler is None:
             return
         self._profiler.stop()
@@ -249,7 +249,7 @@ class Monitor:
             self._stall.alive(what)
 
     def snapshot(self) -> Write:
-        """Copy what a checkpoint keeps, so that a run cut in two counts the same spikes."""
+        """Copy the spike detector's state for a checkpoint, so resuming finds the same spikes."""
         return (lambda _: []) if self._spikes is None else self._spikes.snapshot()
 
     def load(self, folder: Path) -> None:

@@ -32,7 +32,7 @@ class Wait:
 
     @contextmanager
     def measured(self) -> Iterator[None]:
-        """Count what is done here as waiting."""
+        """Count the time spent in this context as waiting for data."""
         began = time.perf_counter()
         try:
             yield
@@ -40,7 +40,7 @@ class Wait:
             self.seconds += time.perf_counter() - began
 
     def take(self) -> float:
-        """The seconds since the last call."""
+        """Return the seconds spent waiting since the last call, and reset the timer."""
         seconds, self.seconds = self.seconds, 0.0
         return seconds
 
@@ -68,7 +68,7 @@ class ForwardTime:
             self._seconds += time.perf_counter() - began
 
     def take(self) -> float:
-        """The seconds since the last call."""
+        """Return the seconds spent in forward passes since the last call, and reset the timer."""
         for begin, end in self._events:
             end.synchronize()
             self._seconds += begin.elapsed_time(end) / 1000
@@ -93,7 +93,7 @@ def pace(
     """The throughput of one log interval, by the names that the log uses.
 
     Args:
-        seconds: its duration, without validations and checkpoints.
+        seconds: the interval's duration, without validations and checkpoints.
         waited: the part of ``seconds`` that was spent waiting for data.
         steps: the number of steps, including skipped ones.
         clips, pixels: totals over all processes, without skipped steps.
@@ -130,7 +130,7 @@ def memory() -> dict[str, float]:
 
 
 def _resident() -> int:
-    """Bytes that this process holds; on macOS, which does not say, the most that it has held."""
+    """This process's resident memory in bytes; on macOS, which has no /proc, its peak instead."""
     try:
         return int(_STATM.read_text().split()[1]) * _PAGE
     except FileNotFoundError:
@@ -144,7 +144,7 @@ GB = 10**9
 
 @dataclass(frozen=True, kw_only=True)
 class Device:
-    """What a plan needs to know of one GPU."""
+    """The specifications of a GPU model that planning uses: peak FLOP/s, memory and bandwidth."""
 
     name: str
     bf16_flops: float
@@ -154,11 +154,11 @@ class Device:
     memory: int
     """The advertised memory, in bytes."""
     link: float
-    """Bytes a second that it can send to the others of its node."""
+    """The one-way bandwidth to the other GPUs of the node, in bytes per second."""
 
 
 PCIE = 32e9
-"""16 lanes of PCIe 4, one way."""
+"""The one-way bandwidth of 16 lanes of PCIe 4, in bytes per second."""
 
 DEVICES = {
     # Links are half of what data sheets print, which count both ways: NVLink of 400, 900 and 600
@@ -204,15 +204,15 @@ VARIANT_WORDS = {"ti", "super", "laptop", "d"}
 """Words in a GPU's name that mark a variant with a different peak."""
 
 RESERVED = 0.08
-"""Part of the memory that no tensor gets. Ours: CUDA's context, NCCL's buffers, the workspaces of
-convolutions, and what the allocator loses to fragments."""
+"""The fraction of GPU memory unavailable to tensors. Our estimate for CUDA's context, NCCL's
+buffers, convolution workspaces and allocator fragmentation."""
 
 
 def device_named(word: str) -> Device:
-    """The device that a user names.
+    """Look up a GPU's specifications by its ``--device`` name.
 
     Raises:
-        ConfigError: listing those known.
+        ConfigError: if the name is unknown; the message lists the known ones.
     """
     if word not in DEVICES:
         raise ConfigError(f"--device: no device is called {word!r}; known: {', '.join(DEVICES)}")
@@ -242,27 +242,27 @@ def say_attention(network: Network, *, dtype: torch.dtype, key: str = "backbone"
 
 
 class MicroBatchWork(NamedTuple):
-    """What decides the FLOPs of one micro-batch."""
+    """The properties of a micro-batch that determine its FLOPs."""
 
     shape: tuple[int, int, int, int]
     """(B, T, H, W) of its clips; (B, t, h, w) of latents."""
     dropped: int = 0
-    """Trailing groups that are not encoded."""
+    """The number of trailing frame groups that are not encoded."""
     gan: bool = False
-    """Whether the discriminator is at work."""
+    """Whether the discriminator runs on this micro-batch."""
     forward_passes: int = 1
     """Forward passes: 2 if the adaptive GAN weight needs an extra one."""
 
 
 CountFlops = Callable[[MicroBatchWork], float]
-"""FLOPs of one micro-batch."""
+"""A function that returns the FLOPs of one micro-batch."""
 
 
 class Work:
     """Tallies this process's micro-batches, and computes their FLOPs only when asked."""
 
     def __init__(self, count: CountFlops | None) -> None:
-        """Count with ``count``; if it is None, nothing is counted."""
+        """``count`` computes the FLOPs of a micro-batch; None turns counting off."""
         self._count = count
         self.forward = ForwardTime()
         self._done: Counter[MicroBatchWork] = Counter()

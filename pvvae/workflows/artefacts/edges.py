@@ -10,16 +10,16 @@ from pvvae.metrics.periodicity import LONGEST_PERIOD, Floats, Frames
 from pvvae.workflows.artefacts.residual import Residual, means_of_parts
 
 Span = tuple[int, int]
-"""The first pixel of a stretch, and the one after its last."""
+"""A range of pixels (start, stop), where stop is exclusive."""
 
 LEAST_STEP = 0.8
-"""Least root mean square, in levels, by which steps at borders exceed the others."""
+"""Minimum RMS, in 8-bit levels, by which the error's jumps at borders must exceed other jumps."""
 LEAST_Z = {"blocks": 8.0, "expected blocks": 3.0, "seam": 12.0, "known seam": 5.0}
-"""Least excess of the squared steps, in standard errors."""
+"""Minimum excess of the squared error jumps at borders, in standard errors, by kind of artefact."""
 LEAST_RATIO = {"blocks": 1.35, "expected blocks": 1.2, "seam": 3.0, "known seam": 1.6}
-"""Least ratio of the squared steps at borders to the others."""
+"""Minimum ratio of the squared error jumps at borders to those elsewhere, by kind of artefact."""
 LARGEST_STEP = 8.0
-"""A video's own steps are limited to this, since larger ones are edges of the content."""
+"""The cap on differences between a video's adjacent pixels; larger ones are real edges."""
 MARGIN = 4
 """Pixels at the frame's sides in which no seam is sought, since padding causes errors there."""
 BLACK, BAR_NOISE = 40, 6
@@ -28,24 +28,24 @@ BLACK, BAR_NOISE = 40, 6
 
 @dataclass(frozen=True, kw_only=True)
 class Borders:
-    """Columns with larger steps on their left than other columns have."""
+    """Block borders or seams: columns where the error jumps unusually from the previous column."""
 
     positions: tuple[int, ...]
     power: float
-    """Excess of the error's mean squared step."""
+    """The amount by which the error's mean squared jump here exceeds that at other columns."""
     period: int | None = None
 
     @property
     def levels(self) -> float:
-        """Root of ``power``."""
+        """The size of the excess jump in 8-bit levels: the square root of ``power``."""
         return float(np.sqrt(max(self.power, 0.0)))
 
 
 class EdgeSearch:
-    """The search across columns, or across rows as the columns of the transposed frames."""
+    """Finds block borders and seams between columns, or between rows by transposing the frames."""
 
     def __init__(self, residual: Residual, *, rows: bool, first: int = 0) -> None:
-        """Measure the steps. Index j of a profile is the step from column j to column j + 1.
+        """Measure the steps between adjacent columns; index j is from column j to column j + 1.
 
         ``first`` is the column of the whole frame at which the residual begins.
         """
@@ -82,8 +82,8 @@ class EdgeSearch:
     def blocks(self, *, like: Borders | None = None) -> Borders | None:
         """The borders of blocks of any size and phase, if at least two of them are in the frame.
 
-        With ``like``, blocks that the other direction has, only their size is tried, and a lower
-        threshold is safe.
+        If ``like`` gives blocks found in the other direction, only their size is tried, which
+        makes a lower threshold safe.
         """
         columns = np.arange(MARGIN - 1, self.width - MARGIN + 2)
         steps = self._steps[columns - 1]
@@ -139,7 +139,7 @@ class EdgeSearch:
         return Borders(positions=positions, power=power)
 
     def known_seams(self, overlaps: Sequence[Span], *, cell: int) -> tuple[Borders, bool]:
-        """The excess where tiles meet, and whether it is a finding.
+        """Measure the excess error where tiles meet, and whether it is large enough to report.
 
         A seam is a step at either end of an overlap, a jump from one side of it to the other, or a
         larger error inside it. Each is compared with the same measure at other borders of cells.
@@ -219,7 +219,7 @@ class EdgeSearch:
 
 
 def overlaps_of(tiles: Sequence[Span], *, length: int) -> list[Span]:
-    """The stretches that neighbouring tiles share; they are empty where tiles only touch."""
+    """The pixel ranges in which neighbouring tiles overlap; empty where tiles only touch."""
     shared = [(after[0], before[1]) for before, after in pairwise(tiles)]
     return [(start, min(stop, length - 1)) for start, stop in shared if 0 < start < length]
 
@@ -253,12 +253,12 @@ def _bar(levels: Frames) -> int:
 
 
 def _across(array: Floats, at: np.ndarray, reach: int) -> Floats:
-    """The step of (C, H, W, T) across the left side of columns ``at``, ``reach`` pixels further."""
+    """The difference between columns ``at + reach`` and ``at - 1 - reach`` of (C, H, W, T)."""
     return np.asarray(array[:, :, at + reach] - array[:, :, at - 1 - reach])
 
 
 def _in_fours(array: Floats) -> Floats:
-    """Means of four rows of (C, H, W, T), which have a quarter of the noise's power."""
+    """Average (C, H, W, T) over groups of four rows, which cuts the noise power to a quarter."""
     end = array.shape[1] // 4 * 4
     total = array[:, 0:end:4] + array[:, 1:end:4] + array[:, 2:end:4] + array[:, 3:end:4]
     return np.ascontiguousarray(total / 4)

@@ -39,7 +39,7 @@ class Finding:
     kind: str
     """A key of ``KINDS``."""
     what: str
-    """The sentence without its end, which gives the source's value."""
+    """The artefact's description, to which :meth:`sentence` appends the source's value."""
     size: float
     """Strength in ``unit``."""
     source: float
@@ -56,7 +56,7 @@ class Finding:
 
     @property
     def identity(self) -> tuple[str, float, float, int]:
-        """Findings of different clips with equal identities are the same artefact."""
+        """The kind and periods, by which findings in different clips count as the same artefact."""
         return self.kind, self.period_x or 0, self.period_y or 0, self.period_t or 0
 
     def sentence(self, where: str = "") -> str:
@@ -75,7 +75,7 @@ class ClipArtefacts:
     """The kinds that the clip was large and long enough to be checked for."""
 
     def add(self, other: "ClipArtefacts") -> None:
-        """Take over another detector's results."""
+        """Merge another detector's results into these."""
         self.findings += other.findings
         self.values |= other.values
         self.checked += [kind for kind in other.checked if kind not in self.checked]
@@ -85,7 +85,7 @@ class ClipArtefacts:
         self.values |= {name: float(value), SOURCE + name: float(source)}
 
     def only(self, kind: str) -> "ClipArtefacts":
-        """The part about one kind, whose measure has the kind's name."""
+        """Select the findings of one artefact ``kind``, and the measure of the same name."""
         return ClipArtefacts(
             findings=[one for one in self.findings if one.kind == kind],
             values={k: v for k, v in self.values.items() if k.removeprefix(SOURCE) == kind},
@@ -93,7 +93,7 @@ class ClipArtefacts:
         )
 
     def to_bytes(self) -> NDArray[np.uint8]:
-        """JSON in an array, since the stored measurements of a clip are tensors."""
+        """Serialize to JSON in a uint8 array, since a clip's measurements are stored as tensors."""
         return np.frombuffer(json.dumps(asdict(self)).encode(), np.uint8).copy()
 
     @classmethod
@@ -126,7 +126,7 @@ def plot(series: Floats, *, x: str, y: str, first: int = 0) -> dict[str, Any]:
 
 
 def in_colour(amplitudes: Floats) -> str:
-    """Words for a pattern (N, 3) in RGB that is not grey; they begin with a comma."""
+    """Describe an RGB pattern's (N, 3) colour, such as ", mostly in red"; empty if it is grey."""
     power = np.square(amplitudes).mean(axis=0)
     if power.max() > 0.8 * power.sum():
         return f", mostly in {CHANNELS[int(power.argmax())]}"

@@ -28,9 +28,9 @@ from pvvae.workflows.artefacts.residual import TO_RGB, Residual, means_of_parts
 Direction = Literal["columns", "rows", "both"]
 
 LEAST_LEVELS = 0.7
-"""Least height of a pattern's peak, in the channel where it is largest."""
+"""Minimum peak amplitude of a pattern, in 8-bit levels, in its strongest channel."""
 LEAST_POWER = 0.002
-"""Least mean square of an image that is searched; the faintest lines have more."""
+"""Error images with a lower mean square are not searched; even the faintest lines exceed it."""
 LEAST_SCORE = 3.0
 """Candidates with a lower score are not examined."""
 LEAST_T = 8.0
@@ -39,25 +39,25 @@ LEAST_SHARE = 0.25
 """Least share of the error that a pattern must explain if it has a period above 8 pixels in two
 directions. The blotches of a weak VAE resemble such patterns by chance."""
 REGIONS = 16
-"""Most regions along each axis."""
+"""The maximum number of regions per axis into which a frame is split for standard errors."""
 
 
 @dataclass(frozen=True, kw_only=True)
 class Pattern:
-    """A periodic pattern in the unexplained error."""
+    """A periodic pattern in the part of the reconstruction error that blur does not explain."""
 
     direction: Direction
     fit: Fit
     weights: Floats
-    """(T,) its sign and strength in each frame, with a mean square of 1."""
+    """The pattern's sign and strength in each frame, (T,), with a mean square of 1."""
     t: float
-    """Its strength in standard errors."""
+    """The pattern's strength in standard errors (its t-statistic)."""
     levels: float
-    """Height of its peak."""
+    """The pattern's peak amplitude, in 8-bit levels."""
     in_source: float
-    """How much of it the source clearly has, as a multiple."""
+    """A lower bound on the pattern's amplitude in the source, relative to that in the error."""
     removed: bool
-    """Whether the error has it only because the source has it and the reconstruction does not."""
+    """Whether this is a pattern of the source that the reconstruction lost, not an added one."""
 
     @property
     def power(self) -> float:
@@ -66,24 +66,24 @@ class Pattern:
 
     @property
     def rgb(self) -> Floats:
-        """(N, 3) its pixels."""
+        """The pattern's pixels in RGB, (N, 3)."""
         return np.asarray(self.fit.pattern.reshape(3, -1).T @ TO_RGB.T)
 
     @property
     def step_power(self) -> float:
-        """Mean square of its steps across the column or row where they are largest."""
+        """The pattern's largest mean squared difference between two adjacent columns or rows."""
         axes = (1, 2) if self.direction == "both" else (2,)
         steps = (np.square(np.diff(self.fit.pattern, axis=a)).mean(axis=3 - a) for a in axes)
         return max(float(step.sum(axis=0).max()) for step in steps)
 
     @property
     def crop_side(self) -> int:
-        """Side of a crop that shows two repeats."""
+        """The side, in pixels, of a crop that shows at least two periods of the pattern."""
         return max(CROP, int(2 * max(self.fit.periods)))
 
     @property
     def shape(self) -> Literal["checkerboard", "diagonal", "other"]:
-        """What a pattern with periods in both directions looks like."""
+        """Classify a pattern that is periodic in both directions."""
         pattern = self.fit.pattern
         if sinusoid(pattern, self.fit.periods).power.sum() < 0.5 * np.square(pattern).mean() * 3:
             return "other"
@@ -98,7 +98,7 @@ class Pattern:
 
 
 class PatternSearch:
-    """The search in one direction. Rows are searched as the columns of the transposed frames."""
+    """Finds periodic patterns in one direction. For rows, the frames are transposed."""
 
     def __init__(self, residual: Residual, direction: Direction) -> None:
         """Reduce the frames to bands of rows, or for ``both`` to their centre."""
@@ -114,7 +114,7 @@ class PatternSearch:
             self._searched = column_means(error)
 
     def strongest(self, *, constant: bool) -> Pattern | None:
-        """The clearest pattern that passes all thresholds; if ``constant``, also over time."""
+        """The clearest pattern that passes all thresholds; ``constant`` allows only static ones."""
         found = []
         for weights in islice(self._courses(), 1 if constant else None):
             image = self._searched @ weights / len(weights)
@@ -130,7 +130,7 @@ class PatternSearch:
         )
 
     def at(self, period: int) -> Pattern | None:
-        """The constant pattern with this period, however faint; None if it does not fit twice."""
+        """Fit a static pattern with this period, however faint; None if two periods do not fit."""
         _, height, width, frames = self._searched.shape
         if period < 2 or 2 * period > (min(height, width) if height > 1 else width):
             return None
@@ -139,7 +139,7 @@ class PatternSearch:
         return self._examined(fit, weights)
 
     def like(self, other: Pattern) -> Pattern | None:
-        """Stripes with the period and the course of others, which make a lower threshold safe."""
+        """Find stripes with the period and frame weights of ``other``, using a lower threshold."""
         period = other.fit.periods[1]
         if 2 * period > self._searched.shape[2]:
             return None
@@ -283,7 +283,7 @@ def _standard_error(deviations: Floats) -> float:
 # --- Patchy patterns
 
 PATCH = 4
-"""Side of the patches within which the sign is taken to be constant."""
+"""The side, in pixels, of the patches within which a pattern's sign is assumed to be constant."""
 LEAST_PATCHY_RATIO = 5.0
 """Least ratio of the pattern's power to that of the next finest patterns."""
 WALSH = np.array([[1, 1, 1, 1], [1, 1, -1, -1], [1, -1, -1, 1], [1, -1, 1, -1]], np.float32) / PATCH
@@ -329,7 +329,7 @@ def patchy_pattern(residual: Residual) -> Finding | None:
 
 
 def _power(video: Floats) -> Floats:
-    """(3, 4, 4) mean square of each product of square waves, in the centre of (3, H, W, T)."""
+    """The power (3, 4, 4) of each 2D Walsh component in the central patches of (3, H, W, T)."""
     _, height, width, frames = video.shape
     rows, columns = window((height, width), (height // 2, width // 2), 128)
     part = video[:, rows, columns]

@@ -20,18 +20,18 @@ ROUND_TRIPS = 5
 COLOURS = ((40, 170, 60), (128, 128, 128), (200, 40, 40), (50, 60, 200))
 """The flat colours: green, grey, red and blue."""
 PROBE_FRAMES = 9
-"""Least length of the special inputs, if the clips are that long."""
+"""Minimum frames of the test inputs, such as still scenes, if the clips are that long."""
 PROBE_EVERY = 16
-"""One in this many of the searched clips is also made into special inputs."""
+"""One in this many searched clips is also used to make test inputs, such as a still scene."""
 
 
 def default_clips(num: int) -> int:
-    """How many of ``num`` evaluated clips are searched; a VAE's artefacts recur in its clips."""
+    """How many of ``num`` clips to search for artefacts; few are enough, since artefacts recur."""
     return min(max(num // 8, 8), 64)
 
 
 class ArtefactProber:
-    """Searches the reconstructions of one VAE, which may run in tiles."""
+    """Searches for artefacts in the reconstructions of one VAE, which may run in tiles."""
 
     def __init__(self, vae: PredictiveVAE) -> None:
         self._vae, self._stride = vae, vae.backbone.stride
@@ -83,7 +83,7 @@ class ArtefactProber:
         return flat_pattern(clip, recon, periodic)
 
     def _tile_seams(self, clip: Frames, whole: Frames) -> ClipArtefacts:
-        """What two by two tiles change in the reconstruction ``whole``."""
+        """Find seams by comparing a reconstruction in 2 x 2 tiles with the untiled ``whole``."""
         cell, size = self._stride.space, (clip.shape[1], clip.shape[2])
         if min(size) < 4 * cell:  # some VAEs need two cells a side
             return ClipArtefacts()
@@ -97,7 +97,7 @@ class ArtefactProber:
         return _seams("tile_seam", *results, where=f"In {tiling}")
 
     def _chunk_seams(self, clip: Frames, whole: Frames, *, frames: int) -> ClipArtefacts:
-        """What chunks of ``frames`` change in the reconstruction ``whole``."""
+        """Find seams by comparing a reconstruction in chunks with the single-pass ``whole``."""
         chunks = Rebuilder(self._whole, frames=frames, tiling=self._tiling).rebuild(clip)
         made = [recon for _, recon in chunks]
         results = []
@@ -124,7 +124,7 @@ class ArtefactProber:
 
 
 def _seams(kind: str, change: ClipArtefacts, error: ClipArtefacts, *, where: str) -> ClipArtefacts:
-    """The seams in the ``change`` that cutting causes, beside the source's value in ``error``."""
+    """Take the seams of tiling or chunking from ``change``, and the source value from ``error``."""
     found = change.only(kind)
     if kind not in found.values:
         return ClipArtefacts()

@@ -20,19 +20,19 @@ OPPONENT = np.array([[1, 1, 1], [1, 0, -1], [1, -2, 1]]) / np.sqrt([[9], [6], [1
 """RGB to grey and two colour differences, with equal noise in all three."""
 TO_RGB = np.linalg.inv(OPPONENT)
 RADIUS = 2
-"""Every weight of the filter within this distance is free."""
+"""The radius, in pixels, within which each weight of the blur filter is fitted independently."""
 SIGMAS = (1.5, 2.5, 4.5)
-"""Gaussians that give the filter its wider part."""
+"""The standard deviations of the Gaussians that model blur beyond ``RADIUS``."""
 SAMPLES = 3000
-"""Pixels that the filter is fitted to; about a hundred for each weight."""
+"""The number of pixels that the blur filter is fitted to; about a hundred for each weight."""
 SIDE_LINES = 3
-"""Lines at each side of the frame that depend on padding."""
+"""The number of rows or columns at each edge of the frame that are affected by padding."""
 MAX_CHANNELS = 128
 """OpenCV filters this many images in one call."""
 
 
 def unexplained(source: Floats, recon: Floats, *, others: Sequence[Floats] = ()) -> Floats:
-    """``recon`` minus the filtered ``source``, both (H, W, N) float32; each image has mean 0.
+    """``recon`` minus a fitted blur of ``source``, both (H, W, N) float32; each image has mean 0.
 
     ``others`` are further images that may explain the reconstruction, such as neighbouring frames.
     """
@@ -84,7 +84,7 @@ def _filtered(images: Floats, kernel: Floats) -> Floats:
 
 
 def means_of_parts(array: Floats, *, axis: int, parts: int) -> Floats:
-    """Means over ``parts`` stretches of nearly equal length along an axis."""
+    """Split an axis into ``parts`` segments of nearly equal length, and average each."""
     length = array.shape[axis]
     if parts >= length:
         return array
@@ -106,7 +106,7 @@ class Residual:
     def __init__(
         self, source: Frames, recon: Frames, *, part: tuple[slice, slice] = np.s_[:, :]
     ) -> None:
-        """Take some frames (T, H, W, 3) of a clip; neighbours must alternate in parity.
+        """Compute the error beyond blur in frames (T, H, W, 3), alternately even and odd ones.
 
         Only the rows and columns of ``part`` are kept, but blur may come from beyond them.
         """
@@ -163,7 +163,7 @@ def _calm_sides(error: Floats) -> None:
 
 
 def _opponent(frames: Frames) -> Floats:
-    """(T, H, W, 3) to (3, H, W, T)."""
+    """Convert RGB frames (T, H, W, 3) to opponent colour channels (3, H, W, T)."""
     planes = np.ascontiguousarray(frames.transpose(3, 1, 2, 0)).astype(np.float32)
     mixed: Floats = (OPPONENT.astype(np.float32) @ planes.reshape(3, -1)).reshape(planes.shape)
     return mixed

@@ -19,7 +19,7 @@ from pvvae.workflows.artefacts.patterns import Direction, Pattern, PatternSearch
 from pvvae.workflows.artefacts.residual import Residual
 
 SMALLEST = 16
-"""Least height and width of frames that are searched."""
+"""The minimum height and width of frames that are searched for spatial artefacts."""
 BLURRED = 2
 """Lines beside a black bar that are not searched, since blur mixes them with the bar."""
 MEASURES: dict[Direction, str] = {
@@ -27,7 +27,7 @@ MEASURES: dict[Direction, str] = {
     "rows": "horizontal_stripes",
     "both": "checkerboard",
 }
-"""Measures of patterns. A clip's value is a mean square; the summary takes the root."""
+"""The metric name for each pattern direction. Clips store mean squares; the summary has the RMS."""
 AXES: tuple[Direction, Direction] = ("columns", "rows")
 
 
@@ -46,7 +46,7 @@ def spatial_artefacts(
 
     Args:
         cell: pixels of a latent cell. Measures are taken at this period unless another is found.
-        tile_columns, tile_rows: the stretches that tiles cover, if the clip was made in tiles.
+        tile_columns, tile_rows: the pixel ranges that tiles cover, if the clip was made in tiles.
         constant: whether to seek only patterns that are the same in all frames.
     """
     height, width = source.shape[1:3]
@@ -121,7 +121,7 @@ def _known_seams(
     *,
     cell: int,
 ) -> dict[Direction, Borders]:
-    """Measure the seams where tiles meet, and return those that are findings."""
+    """Measure the seams where tiles meet, and return those that are large enough to report."""
     found: dict[Direction, Borders] = {}
     sizes = []
     for axis, edge in edges.items():
@@ -137,7 +137,7 @@ def _known_seams(
 def _without_echoes(
     patterns: dict[Direction, Pattern], blocks: dict[Direction, Borders]
 ) -> tuple[dict[Direction, Pattern], dict[Direction, Borders]]:
-    """Drop what is only a side effect of something stronger.
+    """Drop the patterns and blocks that are only side effects of a stronger artefact.
 
     The squares of a checkerboard have borders, as blocks do. Random blocks partly repeat by chance.
     The lines of a grid cross in a pattern of dots.
@@ -269,5 +269,5 @@ def _seam_finding(
 
 
 def _last(residual: Residual) -> np.ndarray:
-    """Weights that choose one frame, for artefacts whose sign may differ between frames."""
+    """One-hot weights (T,) of the last frame, for artefacts whose sign may differ by frame."""
     return np.asarray(np.eye(residual.error.shape[3], dtype=np.float32)[-1])

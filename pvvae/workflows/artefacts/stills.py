@@ -18,11 +18,11 @@ from pvvae.workflows.artefacts.findings import (
 )
 
 LEAST_RMS = 0.75
-"""Least root mean square of shimmer or of a pattern; rounding alone causes up to 0.5."""
+"""The minimum RMS, in 8-bit levels, of reported shimmer or patterns; rounding causes up to 0.5."""
 OTHER_COLOUR = 8
-"""Least change of a flat colour that its sentence mentions."""
+"""The smallest shift of a flat colour, in 8-bit levels, that is mentioned in a finding."""
 LEAST_DRIFT = 1.0
-"""Least change of the mean colour between the first round trip and the last."""
+"""The least reported drift of the mean colour from the first round trip to the last, in levels."""
 
 
 def shimmer(source: Frames, recon: Frames) -> ClipArtefacts:
@@ -52,7 +52,7 @@ def shimmer(source: Frames, recon: Frames) -> ClipArtefacts:
 
 
 def flat_pattern(source: Frames, recon: Frames, periodic: Sequence[Finding]) -> ClipArtefacts:
-    """How uneven the frames of a flat colour are; ``periodic`` are their spatial findings."""
+    """Measure how unevenly a flat colour is reconstructed, given spatial findings ``periodic``."""
     result = ClipArtefacts(checked=["flat_pattern"])
     uneven = recon - recon.mean(axis=(1, 2), keepdims=True, dtype=np.float64).astype(np.float32)
     size = float(np.sqrt(np.square(uneven).mean(axis=(0, 1, 2), dtype=np.float64).max()))

@@ -18,13 +18,13 @@ from pvvae.workflows.artefacts.temporal import Course, temporal_artefacts
 from pvvae.workflows.artefacts.watcher import ArtefactWatcher
 
 KEY = "artefacts"
-"""Name of the findings in results.json, and of a clip's own in its stored measurements."""
+"""The key of the artefact findings, both in results.json and in a clip's stored measurements."""
 PROBES, CORNER, COURSE = f"{KEY}_probes", f"{KEY}_corner", f"{KEY}_course"
-"""Further stored measurements of a clip: see :func:`artefact_row`."""
+"""The keys of a clip's other stored measurements: see :func:`artefact_row`."""
 SHARE = 0.25
-"""Least share of the clips that must have a finding for it to be a finding of the set."""
+"""The minimum fraction of clips that must show an artefact for it to be reported for the set."""
 POOLED, POOLED_SIDE, LEAST_POOLED = 64, 64, 4
-"""Limits of the search in the mean of clips: most clips, side of the corner crop, fewest clips."""
+"""For the search in the average of clips: maximum clips, side of the corner crop, minimum clips."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -43,13 +43,13 @@ class Artefacts:
 
 
 def sentences(facts: Mapping[str, Any]) -> list[str]:
-    """The lines to print of an entry of results.json."""
+    """The lines to print for the ``artefacts`` entry of results.json."""
     found = [finding["sentence"] for finding in facts["findings"]]
     return [line for line in (*found, facts["rare"], facts["not_found"]) if line]
 
 
 def artefact_row(watcher: ArtefactWatcher) -> dict[str, Tensor]:
-    """What is stored of a clip: its results, and what is needed to search clips together."""
+    """A clip's tensors to store: its results, and a crop and time series for pooling over clips."""
     corners = [one[:, :POOLED_SIDE, :POOLED_SIDE].mean(axis=0) for one in watcher.sample]
     return {
         KEY: torch.from_numpy(watcher.result().to_bytes()),
@@ -71,7 +71,7 @@ def summarise_rows(
     seed: int,
     names: Sequence[str] | None = None,
 ) -> Artefacts:
-    """The artefacts of clips with the measurements of :func:`artefact_row`."""
+    """Summarise the artefacts of a set of clips from their :func:`artefact_row` measurements."""
     clips = [ClipArtefacts.from_bytes(row[KEY].numpy()) for row in rows]
     probes = [ClipArtefacts.from_bytes(row[PROBES].numpy()) for row in rows if PROBES in row]
     pooled = _pooled(rows[:POOLED], group=group, cell=cell)
@@ -139,7 +139,7 @@ def summarise_clips(
 def _shared(
     results: Sequence[ClipArtefacts], noun: str, *, share: float = SHARE
 ) -> tuple[list[tuple[Finding, str]], dict[str, set[int]]]:
-    """A typical example of each common finding with its count, and who has the other findings."""
+    """A typical example and count of each common finding, and the clip indices of the rare ones."""
     alike: dict[object, list[tuple[int, Finding]]] = defaultdict(list)
     for number, result in enumerate(results):
         for finding in result.findings:

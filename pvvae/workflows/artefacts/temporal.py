@@ -17,15 +17,15 @@ from pvvae.workflows.artefacts.findings import (
 )
 
 LEAST_LEVELS = 1.0
-"""Least change of a frame's mean colour."""
+"""The smallest change of a frame's mean colour, in 8-bit levels, that counts as an artefact."""
 LEAST_DECIBELS = 1.0
-"""Least difference in error between the best and the worst position of a cycle."""
+"""The smallest error gap, in dB, between a cycle's best and worst frames that counts as flicker."""
 LEAST_Z = 6.0
-"""Least size of a single jump, in standard deviations of the other changes between frames."""
+"""Minimum size of a single jump, in standard deviations of the other changes between frames."""
 PLOTTED = 65
-"""Most frames in a plot."""
+"""The maximum number of frames in a plot."""
 COLUMNS = 10
-"""Numbers that are kept of each frame: see :class:`Course`."""
+"""The number of statistics that are kept for each frame: see :class:`Course`."""
 
 
 @dataclass(frozen=True)
@@ -33,7 +33,7 @@ class Course:
     """A clip's time series: the mean colour, error, detail and motion of each frame."""
 
     table: Floats
-    """(T, COLUMNS)."""
+    """The statistics (T, COLUMNS), with a row for each frame; the properties name the columns."""
 
     @property
     def source(self) -> Floats:
@@ -52,7 +52,7 @@ class Course:
 
     @property
     def detail(self) -> Floats:
-        """(T, 1) mean squared step between the source's columns."""
+        """(T, 1) mean squared difference between adjacent columns of the source."""
         return self.table[:, 7:8]
 
     @property
@@ -69,7 +69,7 @@ class Course:
 def psnr_flicker(psnr: Floats, *, group: int) -> float | None:
     """PSNR of the best position in a cycle minus that of the worst, from each frame's PSNR (T,).
 
-    The cycle is the one that is found, or else the group. None if the clip is too short.
+    The period is the detected one, or else ``group`` frames. None if the clip is too short.
     """
     later = np.minimum(psnr[1:, None], 10 * np.log10(255**2 / ROUNDING))
     cycle = find_cycle(later, group=group, noise=0.02) or _at_group(later, group)
@@ -84,11 +84,11 @@ def temporal_artefacts(
     chunk_starts: Sequence[int] = (),
     independent_chunks: bool = False,
 ) -> ClipArtefacts:
-    """The artefacts that show in a clip's course over time.
+    """Find flicker, a colour shift of the first frame, and temporal seams in a clip.
 
     Args:
         course: the clip's statistics, frame by frame.
-        group: frames of a group after the first frame.
+        group: the VAE's temporal stride, in frames.
         unexplained: (N, 1) mean square of the error that blur does not explain, for the first N
             frames.
         chunk_starts: first frames of the chunks in which the clip was made, without frame 0.
@@ -132,7 +132,7 @@ def _flicker(
     group: int,
     unexplained: Floats | None,
 ) -> tuple[Cycle | None, Finding | None]:
-    """Measure flicker in these frames; the cycle of the colour if there is one, and the finding."""
+    """Measure flicker in ``frames``; return the colour's cycle and the finding, if any."""
     source, shift, detail = course.source[frames], course.shift[frames], course.detail[frames]
     psnr = 10 * np.log10(255**2) - _decibels(course.error)
     in_psnr = psnr_flicker(psnr[np.r_[0, frames], 0], group=group)
@@ -247,7 +247,7 @@ def _irregular(course: Course) -> Finding | None:
 def _first_frame(
     result: ClipArtefacts, course: Course, steady: Floats, cycle: Cycle | None
 ) -> Finding | None:
-    """``steady`` is the shift of the colour without its ``cycle``."""
+    """Detect a colour shift of the first frame; ``steady`` is the colour error minus ``cycle``."""
     usual = np.median(steady[1:5], axis=0)
     positions = np.zeros((1, 3)) if cycle is None else cycle.means
     shift = course.shift[0] - usual - np.median(positions, axis=0)
@@ -277,7 +277,7 @@ def _first_frame(
 
 
 def _follows_source(shift: Floats, change: Floats) -> bool:
-    """Whether another contrast in all frames explains a shift (3,), given the source's change."""
+    """Whether a global contrast change explains a colour shift (3,), given the source's change."""
     size = np.abs(change).max()
     most = 0.5 if size > 10 else 0.2  # a larger change is a cut or a fade
     share = np.clip(shift @ change / (change @ change + 1e-9), -most, most)
@@ -286,7 +286,7 @@ def _follows_source(shift: Floats, change: Floats) -> bool:
 
 
 def _most_blur(course: Course, steady: Floats) -> float:
-    """The largest share of its neighbours that the later frames allow a frame to be mixed with."""
+    """Bound the temporal blur, the weight of a frame's neighbours, from the later frames."""
     source = np.concatenate([course.source, course.source[-1:]])
     bends, errors = np.diff(source, n=2, axis=0), steady[1:] - steady[1:].mean(axis=0)
     scale = float(np.square(bends).sum()) + 1e-9

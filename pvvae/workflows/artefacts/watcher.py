@@ -17,20 +17,20 @@ from pvvae.workflows.artefacts.stills import flat_pattern, shimmer
 from pvvae.workflows.artefacts.temporal import COLUMNS, Course, temporal_artefacts
 
 CELL = 16
-"""Pixels of a latent cell if the VAE is unknown: the paper's stride (section 3.1)."""
+"""The spatial stride that is assumed if the VAE is unknown: the paper's (section 3.1)."""
 KEPT = ((128 * 128, 16), (512 * 512, 8))
 """Pairs of (most pixels in a frame, frames kept for the spatial search). Larger frames get 4."""
 PATCH, PATCH_FRAMES = 32, 49
-"""Up to nine patches of this side, of this many first frames, show flicker beneath blur."""
+"""The side of the patches (up to nine), and the leading frames, used to find flicker under blur."""
 LARGEST = 2**21
-"""Most pixels of a frame that are searched, which 1920 x 1080 has. Larger frames lose their right
-and lower parts."""
+"""The maximum number of pixels searched per frame, enough for 1920 x 1080. Larger frames are
+cropped at the right and the bottom."""
 
 
 class ArtefactWatcher:
-    """Takes the frames of one source video and of its reconstruction, in order.
+    """Detects artefacts in a video whose source and reconstructed frames are added in order.
 
-    It keeps ten numbers of every frame, and a fixed number of whole frames. Those are a seeded
+    It keeps ten statistics of every frame, and a fixed number of whole frames. Those are a seeded
     sample of the whole video, with one frame for each position in a cycle.
     """
 
@@ -84,7 +84,7 @@ class ArtefactWatcher:
 
     @property
     def course(self) -> Course:
-        """The numbers of each frame."""
+        """The per-frame statistics of the video so far."""
         return Course(np.array(self._table).reshape(-1, COLUMNS))
 
     @property
@@ -116,7 +116,7 @@ class ArtefactWatcher:
         return result
 
     def over_time(self) -> ClipArtefacts:
-        """Only flicker, the first frame's colour and seams in time."""
+        """Find only temporal artefacts: flicker, first-frame colour shift and temporal seams."""
         return temporal_artefacts(
             self.course,
             group=self._group,
@@ -166,7 +166,7 @@ class ArtefactWatcher:
 
 
 def _spread(side: int) -> list[int]:
-    """Where up to three patches begin along an axis."""
+    """The start positions of up to three evenly spaced patches along an axis of ``side`` pixels."""
     count = int(np.clip(side // PATCH, 1, 3))
     return [max((2 * i + 1) * side // (2 * count) - PATCH // 2, 0) for i in range(count)]
 
@@ -174,7 +174,7 @@ def _spread(side: int) -> list[int]:
 def watched(
     source: Frames, recon: Frames, *, group: int = GROUP, cell: int = CELL
 ) -> ArtefactWatcher:
-    """A watcher that has seen one whole clip."""
+    """Create an :class:`ArtefactWatcher`, and add a whole clip and its reconstruction to it."""
     watcher = ArtefactWatcher(group=group, cell=cell)
     watcher.add(source, recon)
     return watcher
