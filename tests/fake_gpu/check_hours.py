@@ -2,8 +2,8 @@
 
 Nothing is timed: ``python -m tests.fake_gpu flash4 -s tests/fake_gpu/check_hours.py`` prints the
 plan's estimates. For compiling, each distinct block of one micro-batch is scheduled by Inductor,
-and its kernels replace its operators in the plan's floors. That ratio is applied to all micro-
-batches of the stage.
+and its kernels replace its operators in the plan's floors. That ratio is applied to all
+micro-batches of the stage.
 """
 
 import copy
