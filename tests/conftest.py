@@ -52,6 +52,17 @@ def group() -> None:
     start()
 
 
+@pytest.fixture(scope="module", autouse=True)
+def _torchs_own_linear() -> Iterator[None]:
+    """ZeRO 3 replaces ``F.linear`` for the whole process with one that rounds differently.
+
+    Later files would then no longer repeat the bits of a pipeline that was trained before it.
+    """
+    linear = torch.nn.functional.linear
+    yield
+    torch.nn.functional.linear = linear
+
+
 def pytest_addoption(parser: pytest.Parser) -> None:
     parser.addoption("--tier", choices=("quick", "slow"), help="see tests/tiers.py; default: both")
     parser.addoption("--store-durations", action="store_true", help="update tests/durations.json")
