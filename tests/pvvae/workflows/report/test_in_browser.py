@@ -48,6 +48,7 @@ def browser() -> Iterator[Any]:
 def show(browser: Any) -> Iterator[Open]:
     """Open an address; what the console says, and what a page asks the network for, is a fault."""
     said: list[str] = []
+    contexts = []
 
     def show(address: str, *, width: int = 1440, colours: str = "light") -> Any:
         context = browser.new_context(
@@ -55,6 +56,7 @@ def show(browser: Any) -> Iterator[Open]:
             color_scheme=colours,
             reduced_motion="reduce",  # nothing moves unless a test moves it
         )
+        contexts.append(context)
         page = context.new_page()
         page.set_default_timeout(200_000)  # a machine may have other things to do
         page.on("console", lambda message: said.append(message.text))
@@ -64,7 +66,10 @@ def show(browser: Any) -> Iterator[Open]:
         return page
 
     yield show
-    assert said == []
+    faults = list(said)  # closing a page aborts its pending requests, which is no fault
+    for context in contexts:
+        context.close()
+    assert faults == []
 
 
 @pytest.fixture(scope="module")
@@ -203,6 +208,6 @@ def test_the_live_page_shows_a_run_as_soon_as_it_is_there(
     address, folder = live
     page = show(address)
     assert "vit" not in page.inner_text("main")
-    shutil.copytree(runs / "vit", folder / "vit")
+    # The runs arrive all at once, so that the page reloads only once.
+    shutil.copytree(runs / "vit", folder.parent / "vit").rename(folder / "vit")
     page.wait_for_selector(".name >> text=vit")
-    page.close()  # it would go on asking a server that has ended
