@@ -87,12 +87,13 @@ def check_finite(tensors: Mapping[str, Tensor], *, where: Path | str) -> None:
         ValueError: naming the first tensor at fault.
     """
     for name, tensor in tensors.items():
-        if not tensor.is_floating_point():
+        if not tensor.is_floating_point() or not tensor.numel():
             continue
         # torch has few operations on 8-bit floats, so they are converted first.
-        finite = (tensor.float() if tensor.element_size() == 1 else tensor).isfinite()
-        if not finite.all():
-            bad = tensor.numel() - int(finite.sum())
+        values = tensor.float() if tensor.element_size() == 1 else tensor
+        # A NaN spreads to both extremes, and finding them needs no mask of the tensor's size.
+        if not torch.stack(values.aminmax()).isfinite().all():
+            bad = tensor.numel() - int(values.isfinite().sum())
             raise ValueError(
                 f"{where}: {name} has {bad} of {tensor.numel()} numbers that are NaN or infinite"
             )

@@ -153,8 +153,20 @@ def test_the_first_tensor_that_is_not_finite_is_named(bad, tmp_path):
     told(error)
 
 
-def test_whole_numbers_are_finite():
-    check_finite({"n": torch.tensor([1, 2])}, where="w")
+@pytest.mark.parametrize("dtype", [torch.float64, torch.float32, torch.bfloat16, torch.float16])
+@pytest.mark.parametrize("bad", ["nan", "inf", "-inf"])
+def test_one_bad_number_is_found_at_any_place(bad, dtype):
+    largest = torch.full((131,), torch.finfo(dtype).max, dtype=dtype)
+    check_finite({"w": largest}, where="file")
+    for place in range(len(largest)):
+        weight = largest.clone()
+        weight[place] = float(bad)
+        with pytest.raises(ValueError, match="w has 1 of 131 numbers"):
+            check_finite({"w": weight}, where="file")
+
+
+def test_whole_numbers_and_empty_tensors_are_finite():
+    check_finite({"n": torch.tensor([1, 2]), "none": torch.empty(0, 3)}, where="w")
 
 
 @pytest.mark.parametrize(
