@@ -1,6 +1,5 @@
 """A user's project folder, as each release left it."""
 
-import tarfile
 from pathlib import Path
 
 import pytest
@@ -8,14 +7,13 @@ import pytest
 from launchers.jobs import local
 from tests.launchers.slurm.fake_slurm import fake  # noqa: F401
 from tests.processes import run_python
-from tests.releases.record import HERE, RELEASES
+from tests.releases.record import HERE, RELEASES, unpack
 
 
 @pytest.fixture(params=RELEASES)
 def release(request: pytest.FixtureRequest, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> str:
     """The release whose project is the working folder. Stages start in forks, to save imports."""
-    with tarfile.open(HERE / f"{request.param}.tar.xz") as archive:
-        archive.extractall(tmp_path, filter="data")
+    unpack(HERE / f"{request.param}.tar.xz", tmp_path)
     monkeypatch.chdir(tmp_path)
 
     def forked(command: list[str], hostfile: None) -> int:

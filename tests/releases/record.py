@@ -5,6 +5,8 @@ NAME.tar.xz, and lists its public surface, which goes to NAME.json.xz.
 """
 
 import argparse
+import functools
+import io
 import lzma
 import os
 import shutil
@@ -91,6 +93,17 @@ def record_project(source: Path, name: str, work: Path) -> None:
     hide_folders(source, work)
     with tarfile.open(HERE / f"{name}.tar.xz", "w:xz") as archive:
         archive.add(work, ".")
+
+
+def unpack(archive: Path, folder: Path = Path()) -> None:
+    """Extract a recorded archive. Many tests read the same one, which is decompressed only once."""
+    with tarfile.open(fileobj=io.BytesIO(_decompressed(archive))) as opened:
+        opened.extractall(folder, filter="data")
+
+
+@functools.cache
+def _decompressed(archive: Path) -> bytes:
+    return lzma.decompress(archive.read_bytes())
 
 
 def _python(source: Path, folder: Path, *words: str) -> bytes:

@@ -2,7 +2,6 @@
 
 import json
 import shutil
-import tarfile
 from pathlib import Path
 
 import pytest
@@ -13,6 +12,7 @@ from pvvae.data.latents.shards import LatentDataset
 from pvvae.data.shards.index import ShardIndex
 from pvvae.latents import StoredLatents
 from pvvae.run.data_seen import index_digest
+from tests.releases.record import unpack
 from tests.releases.record_captions import CAPTIONS, FOLDER, PACK
 
 EXPECTED = [(text,) if text else () for text in CAPTIONS.values()]
@@ -21,8 +21,7 @@ EXPECTED = [(text,) if text else () for text in CAPTIONS.values()]
 @pytest.fixture(autouse=True, params=sorted(path.name for path in FOLDER.glob("*.tar.xz")))
 def stored(request, tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
-    with tarfile.open(FOLDER / request.param) as archive:
-        archive.extractall(filter="data")
+    unpack(FOLDER / request.param)
 
 
 def test_shards_open_and_gain_captions_under_a_new_version(capsys):

@@ -1,6 +1,5 @@
 """A release's generators sample the same frames from runs and exports, and their runs resume."""
 
-import tarfile
 from pathlib import Path
 
 import numpy as np
@@ -10,6 +9,7 @@ from launchers import cli
 from pvvae.diffusers import PVPipeline
 from pvvae.run.folder import FINISHED, read_metrics
 from tests.releases.logs import assert_same_training
+from tests.releases.record import unpack
 from tests.releases.record_generators import GENERATORS, RECORDED, SAMPLE, SOURCES
 from tests.stages.flat_project import clips
 
@@ -18,8 +18,7 @@ pytestmark = pytest.mark.parametrize("release", RECORDED, indirect=True)
 
 @pytest.fixture(autouse=True)
 def generators(release):
-    with tarfile.open(GENERATORS / f"{release}.tar.xz") as archive:
-        archive.extractall(filter="data")
+    unpack(GENERATORS / f"{release}.tar.xz")
 
 
 def assert_as_released(frames: np.ndarray, name: str) -> None:

@@ -3,7 +3,6 @@
 import json
 import re
 import shlex
-import tarfile
 from pathlib import Path
 
 import pytest
@@ -20,13 +19,13 @@ from tests.launchers.pipelines.pipelines import run_stages_here
 from tests.launchers.recipe.conftest import write_videos
 from tests.launchers.studies.in_process import in_this_process
 from tests.pvvae.metrics.small_i3d import small_i3d
+from tests.releases.record import unpack
 from tests.releases.record_graphs import GRAPHS, PIPELINE, RECORDED, STUDY
 
 
 @pytest.fixture(params=RECORDED, autouse=True)
 def started(request, group, tmp_path, monkeypatch):
-    with tarfile.open(GRAPHS / f"{request.param}.tar.xz") as archive:
-        archive.extractall(tmp_path, filter="data")
+    unpack(GRAPHS / f"{request.param}.tar.xz", tmp_path)
     monkeypatch.chdir(tmp_path)
     found = run_stages_here(monkeypatch)
 

@@ -1,6 +1,5 @@
 """Lapped, distilled and single-file VAEs of a release open, and its generator samples."""
 
-import tarfile
 from pathlib import Path
 
 import pytest
@@ -11,6 +10,7 @@ from launchers import cli
 from pvvae.autoencoder import Autoencoder
 from pvvae.data.video.video import probe
 from tests.releases.logs import assert_same_training
+from tests.releases.record import unpack
 from tests.releases.record_models import EXPORTED, MODELS, RECORDED, TRAINED
 
 recorded = pytest.mark.parametrize("release", RECORDED, indirect=True)
@@ -18,8 +18,7 @@ recorded = pytest.mark.parametrize("release", RECORDED, indirect=True)
 
 @pytest.fixture
 def models(release):
-    with tarfile.open(MODELS / f"{release}.tar.xz") as archive:
-        archive.extractall(filter="data")
+    unpack(MODELS / f"{release}.tar.xz")
 
 
 @recorded

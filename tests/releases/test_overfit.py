@@ -1,7 +1,6 @@
 """What a release stored of an overfitting test opens: its clips, Muon's state and its jobs."""
 
 import json
-import tarfile
 from pathlib import Path
 
 import pytest
@@ -15,13 +14,13 @@ from pvvae.workflows.report.runs.page import report_page
 from tests.launchers.pipelines.pipelines import run_stages_here
 from tests.pvvae.metrics.small_i3d import small_i3d
 from tests.releases.logs import assert_same_training
+from tests.releases.record import unpack
 from tests.releases.record_overfit import FOLDER, PIPELINE, RECORDED, RUNS
 
 
 @pytest.fixture(params=RECORDED, autouse=True)
 def stored(request, tmp_path, monkeypatch):
-    with tarfile.open(FOLDER / f"{request.param}.tar.xz") as archive:
-        archive.extractall(tmp_path, filter="data")
+    unpack(FOLDER / f"{request.param}.tar.xz", tmp_path)
     monkeypatch.chdir(tmp_path)
 
 

@@ -2,7 +2,6 @@
 
 import json
 import shutil
-import tarfile
 from pathlib import Path
 
 import numpy as np
@@ -18,7 +17,7 @@ from pvvae.workflows.report.runs.page import report_page
 from stages import program
 from tests.launchers.pipelines.pipelines import run_stages_here
 from tests.releases.logs import assert_same_training
-from tests.releases.record import interrupt
+from tests.releases.record import interrupt, unpack
 from tests.releases.record_reruns import FIRST, FOLDER, LAST, PACK, PLUGIN, RECORDED
 
 RUN = Path("runs/vae")
@@ -26,8 +25,7 @@ RUN = Path("runs/vae")
 
 @pytest.fixture(params=RECORDED, autouse=True)
 def started(request, group, tmp_path, monkeypatch):
-    with tarfile.open(FOLDER / f"{request.param}.tar.xz") as archive:
-        archive.extractall(tmp_path, filter="data")
+    unpack(FOLDER / f"{request.param}.tar.xz", tmp_path)
     for path in tmp_path.rglob("config.yaml"):  # they name the plugin by its full path
         path.write_text(path.read_text().replace("/project/", f"{tmp_path}/"))
     monkeypatch.chdir(tmp_path)
