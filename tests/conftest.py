@@ -13,7 +13,7 @@ import torch
 
 from pvvae import addresses
 from pvvae.run.processes import follow_lifeline
-from tests.processes import ROOT, forget_power_loss
+from tests.processes import ROOT, collect_garbage_seldom, forget_power_loss
 from tests.tiers import Durations, unit_of
 from tests.toy_clips import pack_toy_clips
 from tests.web_server import Server
@@ -22,6 +22,7 @@ DURATIONS = Durations()
 
 follow_lifeline()  # `pvvae doctor` runs some of these tests, and they end when it is killed
 forget_power_loss()
+collect_garbage_seldom()
 os.environ["PVVAE_OFFLINE"] = "1"  # no test, and no process that one starts, downloads weights
 
 

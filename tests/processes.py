@@ -44,6 +44,11 @@ def forget_power_loss() -> None:
     os.fsync = lambda descriptor: None
 
 
+def collect_garbage_seldom() -> None:
+    """Python's default looks for cycles after every 700 new objects, and torch makes millions."""
+    gc.set_threshold(50_000, 20, 20)
+
+
 def run_python(
     words: Sequence[str | Path],
     *,
@@ -151,6 +156,7 @@ def _started(
 def _run(words: list[str], env: dict[str, str], folder: Path, stdout: Path, stderr: Path) -> None:
     """In the new process: become what ``python WORDS`` would be."""
     gc.freeze()  # a collection would copy every page that is shared with the server
+    collect_garbage_seldom()
     forget_power_loss()
     for number, path in ((1, stdout), (2, stderr)):
         file = os.open(path, os.O_WRONLY | os.O_CREAT | os.O_TRUNC)

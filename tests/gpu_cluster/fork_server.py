@@ -59,8 +59,9 @@ def fork_servers(folder):
 def serve(address):
     from tests import simulated_gpu
     from tests.gpu_cluster.node import Node
-    from tests.processes import forget_power_loss
+    from tests.processes import collect_garbage_seldom, forget_power_loss
 
+    collect_garbage_seldom()
     node = Node()
     simulated_gpu.install(node, computes=address.name == "cuda")
     for module in PRELOADED:

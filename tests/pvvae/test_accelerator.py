@@ -21,8 +21,9 @@ from pvvae.accelerator import (
 from tests.processes import ROOT, run_python
 
 PAGES = """
-import resource, torch
+import ctypes, resource, torch
 from pvvae.accelerator import keep_freed_memory
+ctypes.CDLL(None).prctl(41, 1, 0, 0, 0)  # PR_SET_THP_DISABLE: count pages of the ordinary size
 if {keep}: keep_freed_memory()
 def faults():
     before = resource.getrusage(resource.RUSAGE_SELF).ru_minflt
