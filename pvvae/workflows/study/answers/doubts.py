@@ -66,7 +66,7 @@ def study_doubts(
     decided = any(one.verdict != "open" and one.claim.expected is None for one in claims)
     if reasons or not (left or decided):
         reasons += withheld.values()
-    return tuple(f"{CANNOT_TELL}: {reason}." for reason in reasons)
+    return tuple(f"{CANNOT_TELL}: {reason}." for reason in dict.fromkeys(reasons))
 
 
 def deciding_measures(study: Study) -> list[Measure]:

@@ -84,6 +84,12 @@ def test_a_page_that_cannot_tell_opens_with_that_and_concludes_nothing(
     assert [claim["verdict"] for claim in claims[:2]] == ["open", "open"]
 
 
+def test_a_reason_that_holds_for_several_measures_is_given_once():
+    control = ClaimEntry(subject="the defect", measure="gfvd", arm="defect", expected="worse")
+    analysis = analyse(replace(STUDY, claims=(*STUDY.claims, control)), outcomes()[:6])
+    assert sum("control has not finished" in sentence for sentence in analysis.opening) == 1
+
+
 def test_a_further_measure_that_was_not_learned_leaves_only_its_own_claim_open():
     analysis = analyse(STUDY, outcomes(gfvd_start=300.0))
     assert [claim.verdict for claim in analysis.claims] == ["better", "open", "worse"]
