@@ -208,8 +208,10 @@ def _measure(
     known = KnownFeatures(videos, folder=config.features_folder, device=distributed.device())
 
     def measured(index: int) -> bool:
-        last = "held_out" if index < len(held_out or ()) else "untrained"
-        return kept.has(index) and (controls is None or last in kept.row(index))
+        if controls is None or not kept.has(index):
+            return kept.has(index)
+        row, last = kept.row(index), "held_out" if index < len(held_out or ()) else "untrained"
+        return last in row and judges.have_scored(row, prefix=PREFIXES["untrained"])
 
     items = ResumableItems(record, range(config.num), kept=measured)
     beside = [index for index in items.mine() if index < len(real)]
@@ -230,6 +232,7 @@ def _measure(
             for kind, one in clips.items():
                 if kind not in row:
                     row[kind] = videos.features_of(one)
+                    row |= judges.row(one, real=False, prefix=PREFIXES[kind])
                 if config.steadiness:
                     row[f"{kind}_velocities"] = velocities(one)
                 if config.metrics:
@@ -292,6 +295,10 @@ def _results(
     metrics |= judges.distances(rows, paired=False, seed=config.seed)
     if config.controls:
         metrics |= _control_distances(rows, seed=config.seed)
+        for kind, paired in (("untrained", False), ("reconstruction", True)):
+            metrics |= judges.distances(
+                rows, paired=paired, seed=config.seed, prefix=PREFIXES[kind]
+            )
     protocol: dict[str, Any] = {
         "size": f"{frames}x{config.height}x{config.width}",
         "clips": real.protocol(),

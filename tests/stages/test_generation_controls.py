@@ -87,8 +87,9 @@ def test_samples_of_an_untrained_denoiser_score_as_the_control(
             generator, "load_denoiser", lambda run, **_: denoiser_config(run).build().eval()
         )
         sample(runs, tmp_path / "untrained", *words)
-    found = measure("controls=true", f"samples={tmp_path}/untrained")
-    assert found["fvd"] == pytest.approx(found["untrained_fvd"], rel=1e-4)
+    found = measure("controls=true", f"samples={tmp_path}/untrained", "judges=[motion]")
+    for name in ("fvd", "motion_distance"):
+        assert found[name] == pytest.approx(found[f"untrained_{name}"], rel=1e-4)
 
 
 def test_the_control_of_a_continued_video_begins_as_it_does(runs, shards, tmp_path):
@@ -132,8 +133,9 @@ def test_a_mirrored_copy_is_a_copy(shards, tmp_path):
 
 def test_a_lossless_vae_has_no_reconstruction_distance(measure, monkeypatch):
     monkeypatch.setattr(Controls, "reconstruction", lambda _, clip: clip)
-    found = measure("controls=true")
-    assert abs(found["reconstruction_fvd"]) < 1e-6 * found["fvd"]
+    found = measure("controls=true", "judges=[motion]")
+    for name in ("fvd", "motion_distance"):
+        assert abs(found[f"reconstruction_{name}"]) < 1e-6 * found[name]
 
 
 def test_a_run_that_began_without_controls_resumes_with_all_of_them(measure, tmp_path, monkeypatch):
@@ -142,6 +144,21 @@ def test_a_run_that_began_without_controls_resumes_with_all_of_them(measure, tmp
         measure()
     (tmp_path / "run/finished.json").unlink()
     assert measure("controls=true") == measure("controls=true", name="whole")
+
+
+def test_clips_whose_controls_no_judge_has_seen_are_measured_again(measure, tmp_path, monkeypatch):
+    """Releases up to 0.6.0 kept such rows."""
+    words, keep = ("controls=true", "judges=[motion]"), ItemResults.keep
+
+    def keep_as_before(self, index, row):
+        keep(self, index, {k: v for k, v in row.items() if "_motion_distance" not in k})
+        raise RuntimeError("killed")
+
+    with monkeypatch.context() as patch:
+        patch.setattr(ItemResults, "keep", keep_as_before)
+        with pytest.raises(RuntimeError, match="killed"):
+            measure(*words)
+    assert measure(*words) == measure(*words, name="whole")
 
 
 def test_a_run_that_finished_without_controls_says_so(measure):

@@ -68,29 +68,36 @@ class Judges:
         self._judges = {metric_name(name): _open(name, device) for name in names}
         self.protocol = {metric: judge.protocol for metric, judge in self._judges.items()}
 
-    def row(self, clip: Tensor, *, real: bool, cache: Path | None = None) -> dict[str, Tensor]:
+    def row(
+        self, clip: Tensor, *, real: bool, cache: Path | None = None, prefix: str = ""
+    ) -> dict[str, Tensor]:
         """Every judge's features of one clip (1, T, H, W, 3), uint8.
 
         Those of the motion distance are kept in ``cache``; a model's weights may change.
+        ``prefix`` names the control that made the clip, such as ``untrained_``.
         """
         found = {}
         for metric, judge in self._judges.items():
             folder = cache if metric == metric_name(MOTION) else None
             how = f"{judge.protocol} {cv2.__version__}"
             features = FeatureCache(judge.features, how=how, folder=folder)
-            found[_key(metric, real)] = features.of(clip)
+            found[_key(prefix + metric, real)] = features.of(clip)
         return found
 
     def distances(
-        self, rows: Sequence[Mapping[str, Tensor]], *, paired: bool, seed: int
+        self, rows: Sequence[Mapping[str, Tensor]], *, paired: bool, seed: int, prefix: str = ""
     ) -> dict[str, Value]:
-        """Every judge's distance between the real clips of ``rows`` and the others."""
+        """Every judge's distance between the real clips of ``rows`` and those of ``prefix``."""
         found = {}
         for metric in self._judges:
-            keys = _key(metric, True), _key(metric, False)
+            keys = _key(metric, True), _key(prefix + metric, False)
             real, made = (torch.cat([row[key] for row in rows if key in row]) for key in keys)
-            found[metric] = distance(real, made, paired=paired, seed=seed)
+            found[prefix + metric] = distance(real, made, paired=paired, seed=seed)
         return found
+
+    def have_scored(self, row: Mapping[str, Tensor], *, prefix: str) -> bool:
+        """Whether a row has every judge's features of the control that ``prefix`` names."""
+        return all(_key(prefix + metric, False) in row for metric in self._judges)
 
 
 def distance(real: Tensor, made: Tensor, *, paired: bool, seed: int) -> Value:

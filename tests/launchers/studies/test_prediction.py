@@ -297,6 +297,7 @@ def test_at_mini_every_row_runs_and_gives_every_measure(monkeypatch):
     outcomes = [json.loads(path.read_text()) for path in Path("study/outcomes").glob("*.json")]
     wanted = {"gfvd", "gfvd_reconstruction", "steadiness", "speed", "prediction", "psnr", "pca"}
     wanted |= {"motion_distance", "early_gfvd", "early_motion_distance"}
+    wanted |= {"motion_distance_untrained"}
     assert len(outcomes) == 4
     for outcome in outcomes:
         assert wanted | {"gfvd_untrained", "speed_untrained"} <= outcome["values"].keys()

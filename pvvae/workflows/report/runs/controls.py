@@ -38,7 +38,7 @@ CONTROLLED = {
         "predicted_motion_explained",
         "position_error",
     ),
-    GENERATION: (*BALL_SCORES, "fvd", "held_out_fvd", "steadiness", "speed"),
+    GENERATION: (*BALL_SCORES, "fvd", "held_out_fvd", "motion_distance", "steadiness", "speed"),
     CONTINUATION: ("motion_explained", "fvd"),
 }
 """By stage, the metrics that can have controls."""
@@ -47,8 +47,8 @@ ALIASES = {"repeated_predicted_mse": "repeated_mse"}
 MARGINS = {"psnr": 0.2, "psnr_nontrivial": 0.2, "ssim": 0.03, "lpips": 0.03}
 MARGINS |= {"predicted_motion_explained": 0.1, "steadiness": 0.1}
 """Differences that decide nothing on one clip; they shrink with the root of the number of clips.
-An FVD's is 60% of the larger value, and any other score's is 10%. Ours: a rule of thumb, since the
-stored intervals are not those of paired differences."""
+A Fréchet distance's is 60% of the larger value, and any other score's is 10%. Ours: a rule of
+thumb, since the stored intervals are not those of paired differences."""
 UNCLEAR = "does not clearly differ from"
 
 
@@ -95,7 +95,8 @@ def _verb(name: str, score: Score, found: Found, control: Found) -> str:
     if score.text(found) == score.text(control):
         return "only ties"
     counts = at(score.source, "counts")(found) or {}
-    margin = MARGINS.get(name, (0.6 if name.endswith("fvd") else 0.1) * max(ours, theirs))
+    is_frechet = name.endswith(("fvd", "motion_distance"))
+    margin = MARGINS.get(name, (0.6 if is_frechet else 0.1) * max(ours, theirs))
     if abs(ours - theirs) < margin / (counts.get("clips") or counts.get("samples") or 1) ** 0.5:
         return UNCLEAR
     return "beats" if (ours > theirs) == (score.better == "higher") else "loses to"

@@ -50,6 +50,13 @@ def test_each_figure_stands_above_those_of_its_controls(cnn):
     ]
 
 
+def test_the_motion_distance_has_its_controls_too(cnn):
+    assert "Motion distance" not in control_tables(find_groups(cnn))
+    add(cnn / "evaluate_generation", motion_distance=700.0, untrained_motion_distance=4321.0)
+    page = control_tables(find_groups(cnn))
+    assert "Motion distance" in page and "4,321.00" in page
+
+
 def test_the_summary_says_where_the_network_loses(cnn, monkeypatch):
     monkeypatch.setattr(summary_module, "HANDFUL", 16)
     words = text(summary(find_groups(cnn)))
