@@ -234,6 +234,8 @@ def _controls(study: Study, cell: Trial) -> dict[str, float]:
         elif 0 in (curve := dict(_curve(control, cell))):
             found[name] = curve[0]
     for name, measure in study.measures.items():
+        if measure.value.startswith("pca_"):
+            continue  # the PCA is not trained, and an earlier stage scores it on other clips
         first = _first_training(cell, measure.stage)
         if measure.of is not None and measure.untrained is None and first != measure.stage:
             start = dict(_curve(replace(measure, stage=first), cell)).get(0)

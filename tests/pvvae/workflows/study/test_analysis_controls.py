@@ -63,7 +63,10 @@ def test_runs_without_controls_get_a_warning_and_no_empty_columns(of, tmp_path):
     assert "has no untrained denoiser" in warning
 
 
-def test_step_0_of_a_pretrained_vae_is_its_random_start(tmp_path):
+@pytest.mark.parametrize(("value", "pretrained"), [("psnr", 9), ("pca_psnr", 19)])
+def test_step_0_of_a_pretrained_vae_but_not_of_its_pca_is_the_random_start(
+    value, pretrained, tmp_path
+):
     study = Study(
         title="Toy",
         folder=str(tmp_path),
@@ -72,16 +75,17 @@ def test_step_0_of_a_pretrained_vae_is_its_random_start(tmp_path):
             "vae": StageEntry(config="vae.yaml", set={"init": "$images"}),
         },
         factors={"arm": {"pretrained": {}, "plain": {"vae": {"init": None}}}},
-        measures={"psnr": MeasureEntry(stage="vae", value="psnr", of="held_out")},
+        measures={"psnr": MeasureEntry(stage="vae", value=value, of="held_out")},
         seeds=(0,),
     )
     cells = expand(study, study.seeds, lambda stage, sets: {"stage": stage, **sets}).cells
     for cell, start in zip(cells, (19, 10), strict=True):
         for stage, task in cell.runs.items():
             curve = (9, 20) if stage == "images" else (start, 18)
-            lines = ({"step": i, "kind": "held_out", "psnr": v} for i, v in enumerate(curve))
+            lines = ({"step": i, "kind": "held_out", value: v} for i, v in enumerate(curve))
             write_json(task.folder / "finished.json", {})
             (task.folder / "metrics.jsonl").write_text("".join(f"{json.dumps(x)}\n" for x in lines))
     analysis = analyse(study, [settle(study, cell, Journal(tmp_path)) for cell in cells])
-    assert [step_zero(cell, study.columns[0]) for cell in analysis.cells] == [{0: 9}, {0: 10}]
-    assert not analysis.withheld
+    starts = [step_zero(cell, study.columns[0]) for cell in analysis.cells]
+    assert starts == [{0: pretrained}, {0: 10}]
+    assert value == "pca_psnr" or not analysis.withheld
