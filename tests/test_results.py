@@ -1,6 +1,7 @@
 """Committed outcomes are enough to make a study's page again, with the manual's numbers."""
 
 import re
+import shutil
 from pathlib import Path
 
 import numpy as np
@@ -10,7 +11,7 @@ from scipy import stats
 from launchers import cli
 from launchers.studies.request import read
 from pvvae.workflows.study.outcomes import read_outcomes
-from pvvae.workflows.study.runs.gathering import stale_cells
+from pvvae.workflows.study.runs.gathering import stale_cells, stored_cells
 from tests.processes import ROOT
 from tests.stored_pages import changes
 
@@ -19,7 +20,9 @@ RECIPE = RESULTS / "latte-recipe"
 """A study of one seed, whose figures have no intervals."""
 PREDICTION = RESULTS / "prediction-mini"
 """A study whose main measure fails its positive control."""
-STUDIES = sorted({path.parent for path in RESULTS.glob("*/outcomes")} - {RECIPE, PREDICTION})
+BALLS = RESULTS / "prediction-balls"
+"""A study of which only some cells are finished."""
+STUDIES = sorted({path.parent for path in RESULTS.glob("*/outcomes")} - {RECIPE, PREDICTION, BALLS})
 PAGES = [ROOT / "docs/results.md", *sorted(RESULTS.glob("*.md"))]
 SECTIONS = [text for page in PAGES for text in re.split(r"\n#+ ", page.read_text())]
 WARNINGS = {
@@ -104,6 +107,25 @@ def test_the_table_of_the_prediction_study_has_the_stored_means():
         for name in ("gfvd", "steadiness", "speed", "prediction"):
             cells.append(f"{mean(row, name)} ({mean(row, f'{name}_untrained')})")
         assert f"| {' | '.join(cells)} |" in citing(PREDICTION.name)
+
+
+def test_the_stored_cells_on_balls_are_those_of_the_shipped_design(tmp_path, monkeypatch, capsys):
+    """The manual's commands continue the study in an empty folder, and repeat no stored cell."""
+    monkeypatch.chdir(tmp_path)
+    words = [
+        "study",
+        str(ROOT / "configs/studies/prediction.yaml"),
+        "videos=toy:balls",
+        "size=mini",
+    ]
+    asked = read(Path(words[1]), words[2:], seeds=None, only=None)
+    assert str(asked.folder) in (RESULTS / "README.md").read_text()
+    shutil.copytree(BALLS / "outcomes", asked.folder / "outcomes")
+    count = len(read_outcomes(BALLS))
+    assert len(stored_cells(asked.study, asked.whole.cells)) == count
+    assert cli.main([*words, "--report"]) == 0
+    said = capsys.readouterr().out
+    assert f"{count} of 25 runs" in said and "not checked" not in said
 
 
 def test_the_index_lists_every_folder() -> None:

@@ -290,6 +290,7 @@ def _report(asked: "StudyRequest", *, mark: bool = False, out: Path | None = Non
     """
     from launchers.studies.show import TrainingFlops
     from pvvae.addresses import is_remote
+    from pvvae.toy.shapes import BALLS
     from pvvae.workflows.study.analysis import analyse
     from pvvae.workflows.study.cells import cells_of, standing
     from pvvae.workflows.study.outcomes import file_name, read_outcomes, write_outcome
@@ -301,7 +302,8 @@ def _report(asked: "StudyRequest", *, mark: bool = False, out: Path | None = Non
     found = {file_name(one.arm, one.seed): one for one in read_outcomes(asked.folder)}
     # The configs follow from the videos, so without them nothing can be called stale.
     videos = str(asked.study.variables.get("videos") or "")
-    is_elsewhere = bool(videos) and not mark and not is_remote(videos) and not Path(videos).exists()
+    is_local_path = videos not in ("", BALLS) and not is_remote(videos)
+    is_elsewhere = is_local_path and not mark and not Path(videos).exists()
     if is_elsewhere:
         print(f"{videos} is not here, so the outcomes are not checked against the study's file")
     for cell in () if is_elsewhere else asked.whole.cells:
