@@ -302,6 +302,6 @@ def _sentence(
         return f"{named(cell.name)} reaches {target} with only {share} (not {seeds})"
     if effect is None:
         return f"{named(cell.name)} never reaches {target} ({seeds})"
-    steps = replace(measure, label=f"the steps to {target}", unit="")
+    steps = replace(measure, label=f"the number of steps to {target}", unit="")
     short = f"; with {seeds} it falls short, so both are timed to its own last value there"
     return sentence_of(named(cell.name), steps, effect) + (short if never else "")
