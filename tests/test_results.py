@@ -21,7 +21,8 @@ RECIPE = RESULTS / "latte-recipe"
 PREDICTION = RESULTS / "prediction-mini"
 """A study whose main measure fails its positive control."""
 BALLS = RESULTS / "prediction-balls"
-"""A study of which only some cells are finished."""
+"""A study of which only the rows in BALL_ROWS are finished."""
+BALL_ROWS = ("Reconstruction only", "Paper's objective", "Recoded control")
 STUDIES = sorted({path.parent for path in RESULTS.glob("*/outcomes")} - {RECIPE, PREDICTION, BALLS})
 PAGES = [ROOT / "docs/results.md", *sorted(RESULTS.glob("*.md"))]
 SECTIONS = [text for page in PAGES for text in re.split(r"\n#+ ", page.read_text())]
@@ -68,9 +69,13 @@ def test_the_table_of_lattes_recipes_has_the_stored_figures(tmp_path: Path) -> N
     assert len(rows) == 6 and set(rows) <= stored
 
 
-def by_seed(row, measure):
-    outcomes = sorted(read_outcomes(PREDICTION), key=lambda outcome: outcome.seed)
-    return np.array([o.values[measure] for o in outcomes if o.arm["latents"] == row])
+def outcomes_of(row, study):
+    outcomes = sorted(read_outcomes(study), key=lambda outcome: outcome.seed)
+    return [outcome for outcome in outcomes if outcome.arm["latents"] == row]
+
+
+def by_seed(row, measure, study=PREDICTION):
+    return np.array([outcome.values[measure] for outcome in outcomes_of(row, study)])
 
 
 def change_from_dropping_alone(measure):
@@ -107,6 +112,44 @@ def test_the_table_of_the_prediction_study_has_the_stored_means():
         for name in ("gfvd", "steadiness", "speed", "prediction"):
             cells.append(f"{mean(row, name)} ({mean(row, f'{name}_untrained')})")
         assert f"| {' | '.join(cells)} |" in citing(PREDICTION.name)
+
+
+def first_crossing(curve, target):
+    steps, errors = np.array(curve).T
+    at = np.argmax(errors <= target)
+    return np.exp(np.interp(target, errors[[at, at - 1]], np.log(steps[[at, at - 1]])))
+
+
+def change_of_steps(row):
+    """The main measure on balls and its interval, computed independently of the page."""
+    paired = []
+    for pair in zip(outcomes_of(row, BALLS), outcomes_of(BALL_ROWS[0], BALLS), strict=True):
+        own, baseline = (outcome.curves["path"] for outcome in pair)
+        reached = min(error for _, error in own) <= baseline[-1][1]
+        target = (baseline if reached else own)[-1][1]
+        paired.append(np.log(first_crossing(own, target) / first_crossing(baseline, target)))
+    assert len(paired) == 5
+    figures = [np.mean(paired), *stats.ttest_1samp(paired, 0).confidence_interval()]
+    return 100 * np.expm1(figures)
+
+
+def test_the_verdict_on_balls_follows_from_the_stored_curves(tmp_path):
+    assert cli.main(["study", str(BALLS / "study.yaml"), "--report", "--out", str(tmp_path)]) == 0
+    page = (tmp_path / "study.md").read_text()
+    assert "This study cannot tell" not in page
+    mean, low, high = change_of_steps("Paper's objective")
+    fewer = f"{-mean:.0f}% [{-high:.0f}, {-low:.0f}]"
+    more = "{:.0f}% [{:.0f}, {:.0f}]".format(*change_of_steps("Recoded control"))
+    assert {fewer, more} <= changes(citing(BALLS.name)) <= changes(page)
+    assert f"{-mean:.0f}% fewer steps" in (ROOT / "README.md").read_text()
+
+
+@pytest.mark.parametrize("row", BALL_ROWS)
+def test_the_table_on_balls_has_the_stored_means(row):
+    scores = ("path", "velocity", "roundness", "speed", "good")
+    cells = [f"{by_seed(row, name, BALLS).mean():.2f}" for name in scores]
+    cells += [f"{by_seed(row, name, BALLS).mean():.1f}" for name in ("position", "psnr")]
+    assert f"| {row} | {' | '.join(cells)} |" in citing(BALLS.name)
 
 
 def test_the_stored_cells_on_balls_are_those_of_the_shipped_design(tmp_path, monkeypatch, capsys):
