@@ -21,9 +21,10 @@ RECIPE = RESULTS / "latte-recipe"
 PREDICTION = RESULTS / "prediction-mini"
 """A study whose main measure fails its positive control."""
 BALLS = RESULTS / "prediction-balls"
-"""A study of which only the rows in BALL_ROWS are finished."""
-BALL_ROWS = ("Reconstruction only", "Paper's objective", "Recoded control")
-STUDIES = sorted({path.parent for path in RESULTS.glob("*/outcomes")} - {RECIPE, PREDICTION, BALLS})
+BASELINE, PAPER = "Reconstruction only", "Paper's objective"
+PARTS = ("Differences only", "Dropped but not predicted")
+BALL_ROWS = (BASELINE, *PARTS, PAPER, "Recoded control")
+STUDIES = sorted({path.parent for path in RESULTS.glob("*/outcomes")} - {RECIPE, PREDICTION})
 PAGES = [ROOT / "docs/results.md", *sorted(RESULTS.glob("*.md"))]
 SECTIONS = [text for page in PAGES for text in re.split(r"\n#+ ", page.read_text())]
 WARNINGS = {
@@ -120,10 +121,10 @@ def first_crossing(curve, target):
     return np.exp(np.interp(target, errors[[at, at - 1]], np.log(steps[[at, at - 1]])))
 
 
-def change_of_steps(row):
+def change_of_steps(row, against=BASELINE):
     """The main measure on balls and its interval, computed independently of the page."""
     paired = []
-    for pair in zip(outcomes_of(row, BALLS), outcomes_of(BALL_ROWS[0], BALLS), strict=True):
+    for pair in zip(outcomes_of(row, BALLS), outcomes_of(against, BALLS), strict=True):
         own, baseline = (outcome.curves["path"] for outcome in pair)
         reached = min(error for _, error in own) <= baseline[-1][1]
         target = (baseline if reached else own)[-1][1]
@@ -133,15 +134,31 @@ def change_of_steps(row):
     return 100 * np.expm1(figures)
 
 
-def test_the_verdict_on_balls_follows_from_the_stored_curves(tmp_path):
-    assert cli.main(["study", str(BALLS / "study.yaml"), "--report", "--out", str(tmp_path)]) == 0
-    page = (tmp_path / "study.md").read_text()
-    assert "This study cannot tell" not in page
-    mean, low, high = change_of_steps("Paper's objective")
-    fewer = f"{-mean:.0f}% [{-high:.0f}, {-low:.0f}]"
-    more = "{:.0f}% [{:.0f}, {:.0f}]".format(*change_of_steps("Recoded control"))
-    assert {fewer, more} <= changes(citing(BALLS.name)) <= changes(page)
-    assert f"{-mean:.0f}% fewer steps" in (ROOT / "README.md").read_text()
+def in_percent(figures):
+    return "{}% [{}, {}]".format(*map(round, figures)).replace("-", "−")
+
+
+def steps_needed(row, against=BASELINE):
+    mean, low, high = change_of_steps(row, against)
+    if mean < 0:
+        return f"{in_percent([-mean, -high, -low])} fewer"
+    return f"{in_percent([mean, low, high])} more"
+
+
+def test_the_verdict_on_balls_follows_from_the_stored_curves():
+    assert f"{steps_needed(PAPER)} steps" in citing(BALLS.name)
+    assert f"{-change_of_steps(PAPER)[0]:.0f}% fewer steps" in (ROOT / "README.md").read_text()
+
+
+@pytest.mark.parametrize(
+    ("row", "against"),
+    [(row, BASELINE) for row in BALL_ROWS[1:]] + [(PAPER, part) for part in PARTS],
+)
+def test_the_comparisons_on_balls_follow_from_the_stored_curves(row, against):
+    paired = np.log(by_seed(row, "path", BALLS) / by_seed(against, "path", BALLS))
+    final = 100 * np.expm1([paired.mean(), *stats.ttest_1samp(paired, 0).confidence_interval()])
+    cells = [row, against, steps_needed(row, against), in_percent(final)]
+    assert f"| {' | '.join(cells)} |" in citing(BALLS.name)
 
 
 @pytest.mark.parametrize("row", BALL_ROWS)
@@ -153,7 +170,7 @@ def test_the_table_on_balls_has_the_stored_means(row):
 
 
 def test_the_stored_cells_on_balls_are_those_of_the_shipped_design(tmp_path, monkeypatch, capsys):
-    """The manual's commands continue the study in an empty folder, and repeat no stored cell."""
+    """The manual's commands extend the study in an empty folder, and repeat no stored cell."""
     monkeypatch.chdir(tmp_path)
     words = [
         "study",
@@ -164,11 +181,10 @@ def test_the_stored_cells_on_balls_are_those_of_the_shipped_design(tmp_path, mon
     asked = read(Path(words[1]), words[2:], seeds=None, only=None)
     assert str(asked.folder) in (RESULTS / "README.md").read_text()
     shutil.copytree(BALLS / "outcomes", asked.folder / "outcomes")
-    count = len(read_outcomes(BALLS))
-    assert len(stored_cells(asked.study, asked.whole.cells)) == count
+    assert len(stored_cells(asked.study, asked.whole.cells)) == 25
     assert cli.main([*words, "--report"]) == 0
     said = capsys.readouterr().out
-    assert f"{count} of 25 runs" in said and "not checked" not in said
+    assert "25 of 25 runs" in said and "not checked" not in said
 
 
 def test_the_index_lists_every_folder() -> None:
