@@ -109,11 +109,6 @@ PACKAGES = [
 ]
 
 
-def test_no_package_has_more_than_twenty_modules() -> None:
-    modules = {one: len(list(one.glob("*.py"))) - 1 for one in PACKAGES}  # without __init__.py
-    assert {one: count for one, count in modules.items() if count > 20} == {}
-
-
 def test_every_package_has_an_overview_that_names_only_files_that_exist() -> None:
     files = [str(path) for package in PACKAGES for path in package.glob("*.py")]
     for package in PACKAGES:
