@@ -328,7 +328,7 @@ def _check_stage(job: Job, processes: int, coming: set[str], missing: Missing) -
         config.open_data()
     else:
         if isinstance(config, VAETrainingConfig):
-            config.check_shapes()
+            config.check_shapes(with_teacher="teacher" not in absent)
         for key, name in data_named(plain).items():
             if key not in (*absent, LATENTS) and not is_remote(name):
                 ShardIndex.open(name, cut=True)

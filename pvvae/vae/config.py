@@ -201,17 +201,18 @@ class VAETrainingConfig(RunConfig):
         most = self.data.slots * max(bucket.batch for bucket in self.data.buckets)
         check_clips(most, processes, key="data.slots", sp_size=self.sequence_parallel)
 
-    def check_shapes(self) -> None:
+    def check_shapes(self, *, with_teacher: bool = True) -> None:
         """Check the clip shapes against the networks, the objective and sequence parallelism.
 
         This includes the discriminator, which might otherwise fail hours into the run.
+        ``with_teacher=False`` is for a teacher that an earlier stage has yet to train.
 
         Raises:
             ConfigError: naming the bucket, the network or ``sequence_parallel``.
         """
         with torch.device("meta"), said_of("backbone"):
             backbone = self.backbone.build()
-        if self.teacher is not None:
+        if self.teacher is not None and with_teacher:
             check_student(self.teacher, self.backbone)
         check_sharing(backbone, sp_size=self.sequence_parallel)
         shapes: dict[str, Bucket | HeldOutConfig] = {"held_out": self.held_out}
