@@ -32,14 +32,14 @@ quickstart: $(READY)
 ifeq ($(value VIDEOS),)
 	@$(BIN)/pvvae pipeline configs/lapped/quickstart/pipeline.yaml controls=true --with-parent
 else
-	@$(BIN)/pvvae pipeline configs/lapped/cpu/pipeline.yaml "videos=$$QUICKSTART_VIDEOS" --with-parent
+	@exec $(BIN)/pvvae pipeline configs/lapped/cpu/pipeline.yaml "videos=$$QUICKSTART_VIDEOS" --with-parent
 endif
 
 train: export TRAIN_VIDEOS := $(value VIDEOS)
 train: export TRAIN_SIZE := $(or $(value SIZE),overfit)
 # The overfitting test starts again every time, so that it tests the present source.
 train: $(READY)
-	@$(BIN)/pvvae pipeline configs/vit/pipeline.yaml "size=$$TRAIN_SIZE" $${TRAIN_VIDEOS:+"videos=$$TRAIN_VIDEOS"} \
+	@exec $(BIN)/pvvae pipeline configs/vit/pipeline.yaml "size=$$TRAIN_SIZE" $${TRAIN_VIDEOS:+"videos=$$TRAIN_VIDEOS"} \
 		$$([ "$$TRAIN_SIZE" != overfit ] || echo --retrain) --with-parent
 
 # Each worker has one thread and takes whole files, whose tests share their trained fixtures.
@@ -83,9 +83,9 @@ matrix-core: $(READY)
 remote: .remote/.ready
 	@PYTHONPATH=$(CURDIR)/.remote $(BIN)/pytest -m remote tests/pvvae/data/shards/test_remote.py
 
-.remote/.ready: requirements-remote.lock $(READY)
+.remote/.ready: locks/requirements-remote.lock $(READY)
 	@rm -rf .remote
-	@$(BIN)/pip install -q --disable-pip-version-check --no-deps --target .remote -r requirements-remote.lock
+	@$(BIN)/pip install -q --disable-pip-version-check --no-deps --target .remote -r locks/requirements-remote.lock
 	@touch $@
 
 # Starts a Slurm of two nodes on this machine, with and without simulated GPUs. Needs root, and
@@ -151,9 +151,9 @@ check: $(READY)
 docs: .venv-docs/.ready
 	@.venv-docs/bin/zensical build --strict --clean
 
-.venv-docs/.ready: requirements-docs.lock
+.venv-docs/.ready: locks/requirements-docs.lock
 	@rm -rf .venv-docs && $(PYTHON) -m venv .venv-docs
-	@.venv-docs/bin/pip install -q --disable-pip-version-check -r requirements-docs.lock
+	@.venv-docs/bin/pip install -q --disable-pip-version-check -r locks/requirements-docs.lock
 	@touch $@
 
 format: $(READY)
@@ -163,8 +163,10 @@ format: $(READY)
 setup: $(READY)
 
 # The stamp is written last, so an interrupted setup starts again.
-$(READY): setup.py requirements.lock requirements-torch.lock requirements-source.lock requirements-weights.lock tools/setup.sh
+$(READY): setup.py locks/requirements.lock locks/requirements-torch.lock locks/requirements-source.lock locks/requirements-weights.lock tools/setup.sh
 	@PYTHON=$(PYTHON) bash tools/setup.sh
 
+# Removes caches and build products. Runs, data and reports are yours, so they stay.
 clean:
-	rm -rf runs data report
+	rm -rf build site .mypy_cache .ruff_cache .pytest_cache .import_linter_cache
+	@echo 'Runs and data were kept. `pvvae status runs --unneeded` lists what your runs no longer need.'

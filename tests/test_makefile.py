@@ -43,3 +43,10 @@ def test_without_videos_the_bundled_ones_are_used(tmp_path):
         "controls=true",
         "--with-parent",
     ]
+
+
+def test_cleaning_keeps_runs_data_and_reports(tmp_path):
+    for name in ("runs", "data", "report", "build"):
+        (tmp_path / name).mkdir()
+    quickstart(tmp_path, target="clean")
+    assert sorted(path.name for path in tmp_path.glob("*/")) == ["data", "report", "runs"]

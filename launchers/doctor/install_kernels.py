@@ -155,7 +155,8 @@ def _install(name: str, *, major: int, is_here: bool) -> Finding:
         if name == "flash-attn":
             if Version(version("torch")).release >= Version(NO_CXX17_FROM).release:
                 advice = (
-                    "use the torch of requirements-torch.lock, or do without: torch has this kernel"
+                    "use the torch of locks/requirements-torch.lock, or do without: "
+                    "torch has this kernel"
                 )
                 return failed(f"does not compile against torch {version('torch')}", advice)
             if (found := _nvcc_major()) != cuda.partition(".")[0]:

@@ -18,7 +18,11 @@ from pvvae.config.reading import file_digest
 from pvvae.metrics import weight_catalog
 from pvvae.metrics.weight_catalog import WeightFile
 
-LOCKS = ("requirements.lock", "requirements-torch.lock", "requirements-source.lock")
+LOCKS = (
+    "locks/requirements.lock",
+    "locks/requirements-torch.lock",
+    "locks/requirements-source.lock",
+)
 ROOT = Path(__file__).parents[2]
 OLDEST = (3, 11)
 """setup.py's python_requires."""
@@ -111,7 +115,7 @@ def compare(
             name="versions",
             found=told or f"all {len(names)} packages as tested together",
             right=None if told else True,
-            advice="within bounds, untested together; requirements*.lock have what was"
+            advice="within bounds, untested together; locks/requirements*.lock have what was"
             if told
             else "",
         )

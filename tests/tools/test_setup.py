@@ -33,8 +33,8 @@ def set_up(
     (folder / "tools").mkdir(exist_ok=True)
     (folder / "notes").write_text("")
     shutil.copy2(ROOT / "tools/setup.sh", folder / "tools")
-    for name in ("requirements.lock", "requirements-source.lock", "setup.py"):
-        shutil.copy2(ROOT / name, folder)
+    shutil.copytree(ROOT / "locks", folder / "locks", dirs_exist_ok=True)
+    shutil.copy2(ROOT / "setup.py", folder)
     (folder / "python").write_text(STUB)
     (folder / "python").chmod(0o755)
     variables = {"PATH": "/usr/bin:/bin", "PYTHON": "./python", "MPLBACKEND": INLINE}
@@ -56,7 +56,7 @@ def test_deepspeed_is_built_where_a_gpu_is_and_no_cuda_compiler(tmp_path: Path) 
 def test_locked_packages_are_only_installed_with_their_hashes(tmp_path, lock):
     (installed,) = [line for line in set_up(tmp_path)[2] if f"{lock}.lock" in line]
     assert "--require-hashes" in installed.split()
-    for path in (ROOT / f"{lock}.lock", tmp_path / ".venv/installer.txt"):
+    for path in (ROOT / f"locks/{lock}.lock", tmp_path / ".venv/installer.txt"):
         entries = re.findall(r"(?m)^[^#\n].*", path.read_text().replace("\\\n", ""))
         assert entries
         assert all(re.fullmatch(r"\S+==\S+( +--hash=sha256:\w{64})+", one) for one in entries)
@@ -66,7 +66,7 @@ def test_a_site_with_its_own_wheels_gets_the_versions_without_hashes(tmp_path):
     given = set_up(tmp_path, PVVAE_HASHES="0")[2]
     assert any(line.endswith("--no-deps -r .venv/requirements.lock") for line in given)
     plain = re.findall(r"(?m)^[^#].*", (tmp_path / ".venv/requirements.lock").read_text())
-    assert plain == re.findall(r"(?m)^\S+==\S+", (ROOT / "requirements.lock").read_text())
+    assert plain == re.findall(r"(?m)^\S+==\S+", (ROOT / "locks/requirements.lock").read_text())
 
 
 @pytest.mark.parametrize(
@@ -116,7 +116,7 @@ def test_a_python_with_neither_is_a_line_that_says_what_to_install(
 
 def test_pip_takes_over_from_uv_unless_a_build_of_torch_was_chosen(tmp_path: Path) -> None:
     def by_pip(given: list[str]) -> list[str]:
-        return [line for line in given if "--no-compile -r requirements-torch.lock" in line]
+        return [line for line in given if "--no-compile -r locks/requirements-torch.lock" in line]
 
     status, said, given = set_up(tmp_path, UV_FAILS="1", UV_TORCH_BACKEND="cu126")
     assert (status, by_pip(given)) == (2, []) and "UV_TORCH_BACKEND=cu126" in said

@@ -99,7 +99,9 @@ def test_the_pretended_device_is_tested_with_the_versions_that_users_get():
     }
     pins = installer.VERSIONS | {k: v for c in installer.COMPANIONS.values() for k, v in c.items()}
     ours = [
-        w for w in (ROOT / "requirements-torch.lock").read_text().split() if w.startswith("torch==")
+        w
+        for w in (ROOT / "locks/requirements-torch.lock").read_text().split()
+        if w.startswith("torch==")
     ]
     assert {*ours, *(f"{name}=={release}" for name, release in pins.items())} <= locked
 
