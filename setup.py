@@ -31,22 +31,22 @@ setup(
         "torch>=2.10",  # 2.9 runs 3D convolutions in bf16 many times slower, and wrongly
         "deepspeed>=0.19.6",
         "lpips>=0.1.4",
-        "einops",
-        "filelock",
-        "jinja2",
+        "einops>=0.6",
+        "filelock>=3.8",
+        "jinja2>=3.0",
         "webdataset>=1.0",
-        "pyyaml",
+        "pyyaml>=6.0",
         "wandb>=0.31",  # sends what a run logged offline, in several parts, as one
         "av>=18",
-        "matplotlib",
-        "numpy",
-        "opencv-python-headless",  # optical flow (pvvae analyze)
-        "packaging",
+        "matplotlib>=3.6",
+        "numpy>=1.23.2",
+        "opencv-python-headless>=4.5.5",  # optical flow (pvvae analyze)
+        "packaging>=20",
         "pillow>=11.3",  # reads AVIF
-        "safetensors",
-        "scipy",
-        "shtab",
-        "tqdm",
+        "safetensors>=0.3",
+        "scipy>=1.9.2",
+        "shtab>=1.5",
+        "tqdm>=4.60",
     ],
     extras_require={
         "gpu": ["flash-attn", "xformers"],

@@ -39,7 +39,7 @@ def motion_features(clip: Tensor) -> Tensor:
     return torch.cat([_histograms(velocity), _histograms(velocity.diff(dim=0))])[None]
 
 
-def grey_frames(frames: Tensor) -> list[cv2.typing.MatLike]:
+def grey_frames(frames: Tensor) -> list["cv2.typing.MatLike"]:
     """Frames (T, H, W, 3), uint8, in grey at ``SIDE`` x ``SIDE`` pixels."""
     method = cv2.INTER_AREA if min(frames.shape[1:3]) > SIDE else cv2.INTER_CUBIC
     return [
