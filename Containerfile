@@ -1,6 +1,6 @@
 # The project with all it needs, for a CPU or NVIDIA GPUs. Videos, data and runs stay outside.
 # Build: docker build -f Containerfile -t pvvae .
-# Run:   docker run --gpus all --shm-size 8g -v "$PWD/data":/pvvae/data -v "$PWD/runs":/pvvae/runs -v "$PWD/report":/pvvae/workflows/report -v VIDEOS:/videos pvvae data prepare /videos data/mine
+# Run:   docker run --gpus all --shm-size 8g -v "$PWD/data":/pvvae/data -v "$PWD/runs":/pvvae/runs -v "$PWD/report":/pvvae/report -v VIDEOS:/videos pvvae data prepare /videos data/mine
 #        VIDEOS is the full path of your folder. Then the same line with `train configs/own/24gb.yaml` and with `report` at its end.
 FROM python:3.11-slim-bookworm
 RUN apt-get update \

@@ -35,3 +35,8 @@ def test_it_has_the_python_that_the_project_needs_and_the_example_is_a_command()
     assert said("FROM").startswith(f"python:{needed[1]}-")
     (example,) = [line.partition(" pvvae ")[2] for line in LINES if line.startswith("# Run: ")]
     assert cli.parse(shlex.split(example)).source == Path("/videos")
+
+
+def test_the_example_mounts_the_folders_that_commands_write():
+    mounts = re.findall(r'"\$PWD/(\w+)":(\S+)', "".join(LINES))
+    assert mounts == [(name, f"{said('WORKDIR')}/{name}") for name in ("data", "runs", "report")]

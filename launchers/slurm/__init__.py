@@ -3,7 +3,7 @@
 Begin with ``batches.py``, which turns a graph into calls of sbatch. ``resources.py`` decides the
 GPUs, cores, memory and time that each job requests. ``submission.py`` submits the jobs, and is also
 the guard, a small job that resubmits killed ones. ``client.py`` runs Slurm's commands and parses
-their output.
+their output. ``environment.py`` gives jobs a container image or lines of set-up.
 
 ``site.py`` reads a cluster's partitions and limits, ``site_fit.py`` fits requests to them, and
 ``site_check.py`` asks Slurm whether it would accept them. ``nodes.py`` starts steps inside a job

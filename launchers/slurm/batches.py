@@ -10,7 +10,6 @@ import math
 import os
 import re
 import shlex
-import sys
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from graphlib import CycleError, TopologicalSorter
@@ -23,6 +22,14 @@ from launchers.jobs.preparation import Preparation
 from launchers.recipe.sizes import MOST_GPUS
 from launchers.shipped_configs import as_typed
 from launchers.slurm import resources
+from launchers.slurm.environment import (
+    SCRIPT,
+    SETTINGS,
+    chosen_settings,
+    copied_script,
+    environment_variables,
+    wrapped,
+)
 from launchers.slurm.nodes import PROCESSES, SWITCH, check_nodes, cores_option, gpus_per_node
 from launchers.slurm.queue import JOBS, Record, log_path, need_sbatch
 from launchers.slurm.resources import with_memory
@@ -36,7 +43,6 @@ from pvvae.files import write_text
 from pvvae.run.fingerprints import digest_of
 from pvvae.workflows.plan.cost import Cost
 
-SCRIPT = Path(__file__).parents[1] / "slurm.sbatch"
 DOCTOR = "doctor"
 """The key of ``slurm:`` that says whether a job checks its nodes first. sbatch never sees it."""
 ALWAYS = ("--requeue", "--open-mode=append", "--kill-on-invalid-dep=yes", "--export=ALL")
@@ -160,23 +166,22 @@ def _batch(
     log = desk / f"{graph.jobs.index(job) + 1:02d}_{job.file_name}-%j.log"
     cores = cores_option((one.plain for one in jobs), own, processes)
     own = with_memory(graph.slurm, own, processes=processes, offloaded=cost.host_memory)
-    asked = options(own)
+    asked, copy = options(own), _script_copy(graph, own)
     if job.array:
         name = f"{graph.folder.name}/{job.array}"
         log = log_path(graph.folder, job.array, array="%A", task="%a")
         tasks = "\n".join(one.task for one in jobs)
         # Named by its content, because jobs that were submitted earlier may still read theirs.
         file = desk / f"{job.array}-{hashlib.sha256(tasks.encode()).hexdigest()[:8]}.txt"
-        words = [str(SCRIPT), "--tasks", str(file)]
+        words = [copy or str(SCRIPT), "--tasks", str(file)]
         asked = [f"--array=0-{len(jobs) - 1}%{own.get('at_once', AT_ONCE)}", *asked, *cores]
     elif isinstance(job.command, StageCommand):
-        words = [str(SCRIPT), as_typed(job.command.config), *job.command.overrides]
+        words = [copy or str(SCRIPT), as_typed(job.command.config), *job.command.overrides]
         asked += cores
     else:
         if graph.survives_failures and not job.preparation:  # a study's report
             name, log = f"{graph.folder.name}/{name}", desk / f"{name}-%j.log"
-        # With exec, Slurm sees the signal that kills the command, and not the shell's status.
-        words = [f"--wrap=exec {shlex.join(job.command.line)}"]
+        words = [wrapped("launchers", job.command.words, script=copy)]
     common: Record = {
         "sbatch": sbatch(name, log, resources=asked),
         "variables": job_variables(own) | _device_variables(job, own, processes, site),
@@ -190,6 +195,14 @@ def _batch(
         common |= {"parts": parts_of(found, own), "shared": str(shared)}
     records = [_record(one, graph, index) | common for index, one in enumerate(jobs)]
     return Batch(name=job.batch, records=records, slurm=own, tasks=tasks)
+
+
+def _script_copy(graph: Graph, *slurms: Mapping[str, Any]) -> str | None:
+    """The copy of the batch script through which jobs run, if they have their own environment."""
+    slurms = slurms or (graph.slurm, resources.for_cpus(graph.slurm))
+    if not any(chosen_settings(environment_variables(one)) for one in slurms):
+        return None
+    return str(copied_script((graph.folder / JOBS).parent))
 
 
 def _device_variables(
@@ -230,6 +243,8 @@ def submit(batches: Sequence[Batch], graph: Graph, *, site: Site | None = None) 
         ConfigError: if there is no sbatch, or it refuses a job.
     """
     need_sbatch()
+    if copy := _script_copy(graph):
+        write_text(Path(copy), SCRIPT.read_text(), shared=True)
     for batch in batches:
         if not batch.records:
             print(f"{batch.name}: finished already")
@@ -243,7 +258,8 @@ def script(batches: Sequence[Batch], graph: Graph) -> Iterator[str]:
     """The lines of an equivalent shell script. It submits all jobs at once, and no guard."""
     check(graph)
     yield "#!/usr/bin/env bash"
-    yield from (f"# {line}".rstrip() for line in [f"{SCRIPT}:", *SCRIPT.read_text().splitlines()])
+    header = SCRIPT.read_text().partition("\n\n")[0]
+    yield from (f"# {line}".rstrip() for line in [f"{SCRIPT}:", *header.splitlines()])
     yield "set -e"
     if outdated := [job.name for job in graph.jobs if job.state == "outdated" and job.plain]:
         yield f"# First move these outdated runs away: {one_line(shlex.join(outdated))}"
@@ -252,6 +268,8 @@ def script(batches: Sequence[Batch], graph: Graph) -> Iterator[str]:
     for job in (job for job in graph.jobs if job.branches):
         yield one_line(f"# {job.name} must first branch; run the command without --dry-run")
     yield shlex.join(["mkdir", "-p", str((graph.folder / JOBS).parent)])
+    if copy := _script_copy(graph):
+        yield f"cat > {shlex.quote(copy)} <<'EOF'\n{SCRIPT.read_text()}EOF"
     variables: dict[str, str] = {}  # by batch
     tasks: dict[str, dict[str, str]] = {}  # ids, by batch and name
     for number, batch in enumerate(batches, start=1):
@@ -304,7 +322,7 @@ def options(slurm: Mapping[str, Any]) -> list[str]:
     """
     words = []
     for name, value in slurm.items():
-        if name in (DOCTOR, resources.CPU, MOST_GPUS, *LIMITS):
+        if name in (DOCTOR, resources.CPU, MOST_GPUS, *LIMITS, *SETTINGS):
             continue  # no options of sbatch
         if name == "time" and type(value) is int:
             raise ConfigError(
@@ -325,7 +343,7 @@ def job_variables(slurm: Mapping[str, Any]) -> dict[str, str]:
     """
     if not isinstance(asked := slurm.get(DOCTOR, True), bool):
         raise ConfigError(f"slurm.{DOCTOR}: must be true or false, got {asked!r}")
-    return {"PVVAE_PYTHON": sys.executable} | ({} if asked else {SWITCH: "0"})
+    return environment_variables(slurm) | ({} if asked else {SWITCH: "0"})
 
 
 def parts_of(found: Preparation, own: Mapping[str, Any]) -> int:
@@ -343,6 +361,7 @@ def _guard(graph: Graph, site: Site | None) -> Record:
     return {
         "sbatch": sbatch(name, log, resources=options(own)),
         "variables": job_variables(own),
+        **({"script": copy} if (copy := _script_copy(graph, own)) else {}),
         "can_submit": site is None or nodes_can_submit(site, own, graph.slurm),
         **_fallbacks(graph.slurm, own),
         "longest": options({"time": graph.slurm.get("time", False)}),

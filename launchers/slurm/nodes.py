@@ -22,6 +22,7 @@ from launchers.slurm.client import (
     patiently,
     told,
 )
+from launchers.slurm.environment import container_words
 from launchers.slurm.queue import DESK
 from pvvae.accelerator import GIVEN, VISIBLE, settle_accelerator
 from pvvae.config.reading import read_json
@@ -98,13 +99,13 @@ def job_nodes() -> list[str]:
 
 
 def srun_words(nodes: Sequence[str]) -> list[str]:
-    """The beginning of an srun command that starts one task on each node."""
+    """The beginning of an srun command that starts one task on each node, in the job's image."""
     srun = ["srun", f"--nodes={len(nodes)}", f"--ntasks={len(nodes)}", "--kill-on-bad-exit=1"]
     # srun no longer takes it over from sbatch. A 1 may be left over from the shell that submitted
     # the job; without a number, a task has all cores that the job has on its node.
     if (cores := os.environ.get("SLURM_CPUS_PER_TASK", "1")) != "1":
         srun.append(f"--cpus-per-task={cores}")
-    return srun
+    return [*srun, *container_words()]
 
 
 def launch_command(

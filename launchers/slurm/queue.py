@@ -132,7 +132,11 @@ LOST = ("NODE_FAIL", "BOOT_FAIL", "PREEMPTED")
 """States of jobs that ended through no fault of their command, and that nobody cancelled."""
 SLURM_PREFIXES = ("srun: ", "slurmstepd: ")
 """Prefixes of the lines that Slurm appends after a run's own error message."""
-NOISE = re.compile(r"srun: |slurmstepd\S*: |\[[\d :,-]+\] \[\w+\] \[launch")
+NOISE = re.compile(
+    "|".join(SLURM_PREFIXES)
+    + r"|slurmstepd\S*: |\[[\d :,-]+\] \[\w+\] \[launch"
+    + r"|\[\d{4}-\d\d-\d\dT[\d:.+-]+\] +(error|fatal|warning): "  # the step daemon, from 25.05
+)
 """Beginnings of the lines that Slurm and DeepSpeed's launcher add after a job's own last line."""
 REFUSED = re.compile(r"srun: error: .* Exited with exit code 2$")
 """What srun writes when a node has ended with a message about a user's mistake."""

@@ -24,14 +24,17 @@ ANYWHERE = "ALL"
 FILTERS = ("JobSubmitPlugins", "CliFilterPlugins")
 GPU = "gres/gpu"
 PER_NODE, GROUP = "MaxTRESPerNode", "GrpTRES"
+RUNNING, MINUTES = "GrpTRESRunMins", "minutes"
+"""The limit on resources times the remaining minutes of all running jobs, and a request's time."""
 SCOPES = {
     "MaxTRESPerUser": "for each user",
     "MaxTRESPerAccount": "for each account",
     "MaxTRESPerJob": "for each job",
     PER_NODE: "on each node",
     GROUP: "at a time",
+    RUNNING: "in its running jobs",
 }
-"""Slurm's limits on resources, in words. A QOS has all, and an association the last three."""
+"""Slurm's limits on resources, in words. A QOS has all, and an association the last four."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -84,7 +87,7 @@ class Cap:
     scope: str
     """One of ``SCOPES``."""
     resource: str
-    """As Slurm names it: ``node``, ``cpu``, ``mem`` in MiB, ``gres/gpu`` or ``gres/gpu:TYPE``."""
+    """As Slurm names it: ``node``, ``cpu``, ``mem`` in MiB, ``billing`` or ``gres/gpu[:TYPE]``."""
     most: int
     owner: str
     """The QOS or account that sets the limit, such as ``QOS normal``."""
@@ -95,14 +98,16 @@ class Cap:
     def in_words(self, amount: int) -> str:
         """Format an amount of the limited resource, such as ``8 GPUs``."""
         if self.resource == "mem":
-            return f"{amount / 1024:g} GiB of memory"
+            return f"{amount / 1024:g} GiB{'-minutes' * (self.scope == RUNNING)} of memory"
         gpu = f"{self.resource.partition(':')[2]} GPU".strip()
-        return counted(amount, {"node": "node", "cpu": "CPU"}.get(self.resource, gpu))
+        unit = {"node": "node", "cpu": "CPU", "billing": "billing unit"}.get(self.resource, gpu)
+        return counted(amount, f"{unit}-minute" if self.scope == RUNNING else unit)
 
     def share_of(self, request: Mapping[str, int]) -> int:
         """How much of a job's resources counts towards this limit."""
         nodes = request.get("node", 1) if self.scope == PER_NODE else 1
-        return request.get(self.resource, 0) // nodes
+        minutes = request.get(MINUTES, 0) if self.scope == RUNNING else 1
+        return request.get(self.resource, 0) * minutes // nodes
 
     def objection(self, request: Mapping[str, int]) -> str:
         """The limit and the request that exceeds it, in words."""
@@ -291,7 +296,7 @@ def _admission(row: Mapping[str, str], kind: str) -> Admission:
 def _with_accounting(site: Site, *, cluster: str) -> Site:
     user, here = getpass.getuser(), f"cluster={cluster}"  # a database may serve several clusters
     columns = ["Account", "Partition", "DefaultQOS", "QOS", "MaxWall", "MaxSubmitJobs"]
-    rows = _table("associations", [*columns, *list(SCOPES)[-3:]], here, f"user={user}")
+    rows = _table("associations", [*columns, *list(SCOPES)[-4:]], here, f"user={user}")
     shared = _shared_caps({row["Account"] for row in rows}, here)
     associations = []
     for row in rows:
@@ -321,7 +326,7 @@ def _shared_caps(accounts: set[str], here: str) -> dict[str, dict[str, tuple[Cap
     """For each account, itself and those above it, each with the limits that its users share."""
     if not accounts:
         return {}
-    columns = ["Account", "User", "ParentName", GROUP]
+    columns = ["Account", "User", "ParentName", GROUP, RUNNING]
     rows = _table("associations", columns, here, f"account={','.join(sorted(accounts))}")
     own = {row["Account"]: row for row in rows if not row["User"] and row["Account"] in accounts}
     above = _shared_caps({row["ParentName"] for row in own.values()} - {""}, here)
@@ -343,7 +348,7 @@ def _limits(row: Fields, *, owner: str) -> Limits:
             Cap(scope=scope, resource=resource, most=most, owner=owner)
             for scope in SCOPES
             for resource, most in amounts_in(row.get(scope, "")).items()
-            if resource.partition(":")[0] in (GPU, "node", "cpu", "mem")
+            if resource.partition(":")[0] in (GPU, "node", "cpu", "mem", "billing")
         ),
         overrides_partition="OverPartQOS" in row.get("Flags", ""),
     )

@@ -12,6 +12,7 @@ from typing import Any
 from launchers.slurm import resources
 from launchers.slurm.batches import Batch, options
 from launchers.slurm.client import gpus_by_type, told
+from launchers.slurm.environment import may_have_other_torch
 from launchers.slurm.nodes import gpus_per_node
 from launchers.slurm.queue import Record
 from launchers.slurm.site import Site
@@ -194,7 +195,7 @@ def check_driver(batches: Sequence[Batch]) -> None:
         ConfigError: with the command that installs another torch.
     """
     own = next((one.slurm for one in batches if one.slurm and _gpus(one.slurm)), None)
-    if own is None:
+    if own is None or may_have_other_torch(own):  # then the first job checks its own
         return
     asked = {key: own[key] for key in PLACEMENT if key in own}
     asked |= resources.gpu_requests(own, each=1) | {"nodes": 1, "time": "0:01:00", "mem": "1G"}

@@ -12,7 +12,7 @@ from launchers.slurm import resources
 from launchers.slurm.client import Node, amounts_in, gpus_by_type, minutes_of, time_limit
 from launchers.slurm.nodes import gpus_per_node
 from launchers.slurm.resources import Options
-from launchers.slurm.site import GPU, PER_NODE, Cap, Partition, Site
+from launchers.slurm.site import GPU, MINUTES, PER_NODE, RUNNING, Cap, Partition, Site
 from launchers.slurm.submission import RESERVED
 
 
@@ -54,7 +54,9 @@ def request_of(options: Options) -> dict[str, int]:
     for name, times in (("mem", 1), ("mem-per-cpu", each["cpu"]), ("mem-per-gpu", gpus)):
         if size := amounts_in(f"mem={options.get(name)}").get("mem"):
             each["mem"] = size * times
-    return {name: amount * resources.fewest_nodes(options) for name, amount in each.items()}
+    total = {name: amount * resources.fewest_nodes(options) for name, amount in each.items()}
+    minutes = minutes_of(options.get("time-min") or options.get("time"))
+    return total | ({MINUTES: int(minutes)} if minutes else {})
 
 
 def over_limit(options: Options, site: Site) -> str:
@@ -127,6 +129,9 @@ def _within_partition(partition: Partition, options: Options) -> dict[str, Any]:
 
 def _within_cap(cap: Cap, options: Options) -> dict[str, Any]:
     """Options for fewer nodes, and for less of each node if that is not enough."""
+    if cap.scope == RUNNING:  # a run continues in the next job, so a shorter time costs little
+        minutes = cap.most // request_of(options)[cap.resource]
+        return {"time": time_limit(minutes)} if minutes else {}
     nodes, each = resources.fewest_nodes(options), gpus_per_node(options)
     on_node = request_of(options)[cap.resource] // nodes
     if cap.scope != PER_NODE:

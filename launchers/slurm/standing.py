@@ -14,7 +14,15 @@ from functools import cached_property
 from itertools import starmap
 from pathlib import Path
 
-from launchers.slurm.client import amounts_in, if_known, job_fields, job_states, listed, time_limits
+from launchers.slurm.client import (
+    amounts_in,
+    if_known,
+    job_fields,
+    job_states,
+    listed,
+    minutes_of,
+    time_limits,
+)
 from launchers.slurm.queue import (
     JOBS,
     Queued,
@@ -24,7 +32,7 @@ from launchers.slurm.queue import (
     last_line,
     read_jobs,
 )
-from launchers.slurm.site import read_site
+from launchers.slurm.site import MINUTES, read_site
 from pvvae.config.reading import read_object
 from pvvae.errors import ConfigError, one_line
 from pvvae.files import find_below
@@ -135,6 +143,7 @@ def oversized(queue: Mapping[str, Queued]) -> dict[str, str]:
         with suppress(ConfigError):
             known = job_fields(job)
             request = amounts_in(known.get("ReqTRES") or known.get("TRES", ""))
+            request[MINUTES] = int(minutes_of(known.get("TimeLimit")) or 0)
             options = {key.lower(): known.get(key) for key in ("Partition", "Account", "QOS")}
             if cap := site.exceeded(request, options):
                 found[array] = cap.objection(request)
@@ -180,7 +189,7 @@ ENDS = {
 """Slurm's states of jobs that are over, in words."""
 IN_LOGS = {
     r"JOB \S+ ON \S+ CANCELLED AT \S+ DUE TO TIME LIMIT": "TIMEOUT",
-    r"JOB \S+ ON \S+ CANCELLED AT \S+ \*\*\*": "CANCELLED",
+    r"JOB \S+ ON \S+ CANCELLED AT \S+ (DUE to SIGNAL [\w ]+)?\*\*\*": "CANCELLED",
     r"Detected \d+ oom.kill": "OUT_OF_MEMORY",
 }
 """What Slurm writes at the end of a log, and the state that it stands for."""

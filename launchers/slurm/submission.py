@@ -20,6 +20,7 @@ from pathlib import Path
 
 from launchers.closing import counted
 from launchers.slurm.client import PAUSE, listed, patiently, requeue, told
+from launchers.slurm.environment import PYTHON, chosen_settings, wrapped
 from launchers.slurm.queue import (
     NOTES,
     Queued,
@@ -35,7 +36,6 @@ from pvvae.accelerator import CHOSEN
 from pvvae.config.reading import read_object
 from pvvae.errors import ConfigError
 from pvvae.files import names_in, write_json
-from pvvae.launch import python_module
 
 # --- Calling sbatch, and handling its refusals
 
@@ -453,8 +453,10 @@ class _Submission:
             when = f"when the queue has room for {left} more" if left else "if a job is killed"
             print(f"guard: none, since compute nodes cannot submit; repeat the command {when}")
             return
-        line = shlex.join([*python_module("launchers.slurm.submission"), str(self.path)])
-        self.guard["words"] = [f"--wrap=exec {line}"]
+        script = self.guard.get("script")
+        self.guard["words"] = [
+            wrapped("launchers.slurm.submission", [str(self.path)], script=script)
+        ]
         while (watched := [one["job"] for one in self._queued()]) or self.waiting:
             if len(watched) > MOST_WATCHED:
                 watched = list(dict.fromkeys(map(_array_of, watched)))
@@ -486,11 +488,14 @@ class _Submission:
 
 def _is_same_work(queued: Record, wanted: Record) -> bool:
     """Whether a queued job does what is wanted, even if another checkout of pvvae submitted it."""
+    before, now = (chosen_settings(one.get("variables", {})) for one in (queued, wanted))
+    if before != now:
+        return False
     if queued.get("words") == wanted["words"]:
         return True
-    python = queued.get("variables", {}).get("PVVAE_PYTHON", sys.executable)
+    python = queued.get("variables", {}).get(PYTHON, sys.executable)
     return (
-        os.path.exists(python)  # a job of a deleted checkout would fail
+        ("python" in before or os.path.exists(python))  # a job of a deleted checkout would fail
         and _without_checkout(queued) == _without_checkout(wanted)
         and queued.get("settings") in (None, wanted.get("settings"))  # 0.5 did not record them
     )

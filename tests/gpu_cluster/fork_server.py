@@ -38,15 +38,18 @@ PRELOADED = (
 
 
 @contextmanager
-def fork_servers(folder):
-    """Start both servers; gives the variables with which Python uses them."""
+def fork_servers(folder, *, inside=()):
+    """Start both servers; gives the variables with which Python uses them.
+
+    ``inside`` is the beginning of a command that runs them in a container.
+    """
     from tests.launchers.slurm_cluster import until
 
     environment = os.environ | {"OMP_NUM_THREADS": "1", "PYTHONPATH": str(ROOT)}
     with ExitStack() as stack:
         servers = {}
         for name in ("cpu", "cuda"):
-            command = ["setpriv", "--pdeathsig", "KILL", sys.executable, "-m", __name__]
+            command = ["setpriv", "--pdeathsig", "KILL", *inside, sys.executable, "-m", __name__]
             servers[name] = subprocess.Popen([*command, folder / name], env=environment, cwd=ROOT)
             stack.callback(servers[name].wait)
             stack.callback(servers[name].kill)

@@ -1,11 +1,15 @@
 """What Slurm's commands say, and what they are told."""
 
+import re
 from collections.abc import Callable
 from pathlib import Path
 
 import pytest
 
+from launchers.slurm.queue import last_line
+from launchers.slurm.standing import IN_LOGS
 from launchers.slurm.submission import submitted
+from launchers.studies.attempt import last_word
 from pvvae.errors import ConfigError
 
 Sbatch = Callable[[str], dict]
@@ -42,3 +46,13 @@ def test_a_cluster_s_own_reason_for_refusing_a_job_is_told(sbatch: Sbatch) -> No
         "sbatch: error: Batch job submission failed: Unspecified error; "
         "ask the cluster's admin what to give as slurm.account=NAME"
     )
+
+
+@pytest.mark.parametrize("start", ["slurmstepd:", "slurmstepd-n1:", "[2026-08-04T10:11:12.345]"])
+def test_no_version_of_the_step_daemon_hides_the_cause_of_a_crash(start, tmp_path):
+    log, job = tmp_path / "log", "JOB 7 ON n1 CANCELLED AT 2026-08-04T10:11:12"
+    log.write_text(f"KeyError: 3\n{start} error: *** {job} DUE TO TASK FAILURE ***\n")
+    assert last_line(log) == "KeyError: 3" and last_word(log, 1).startswith("KeyError: 3")
+    for why, states in {"": 1, "DUE to SIGNAL Terminated ": 1, "DUE TO JOB REQUEUE ": 0}.items():
+        found = [state for text, state in IN_LOGS.items() if re.search(text, f"{job} {why}***")]
+        assert found == ["CANCELLED"] * states

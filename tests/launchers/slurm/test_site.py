@@ -26,7 +26,7 @@ MaxCPUsPerNode=UNLIMITED OverSubscribe=EXCLUSIVE TRES=cpu=96,mem=1T,node=2""",
     + "gpu|g1|gpu:h800:4(S:0-1),shard:h800:64|48|512000|2|12\n" * 2,
     "hostnames": "login1\nlogin2",
     "job": "JobId=1 JobName=a QOS=long\n   Account=lab QOS=normal\n   Partition=gpu\n"
-    "   TRES=cpu=96,mem=0.50T,node=2,gres/gpu=8",
+    "   TRES=cpu=96,mem=0.50T,node=2,billing=200,gres/gpu=8 TimeLimit=02:00:00",
 }
 BASE = {"nodes": 1, "gpus-per-node": 4, "cpus-per-task": 64, "time": "0-08:00:00"}
 
@@ -217,3 +217,26 @@ def test_a_partition_that_surely_bars_a_job_is_refused(refusal, monkeypatch, rul
     monkeypatch.setitem(ANSWERS, "config", f"{ANSWERS['config']}\n{setting}")
     assert bool(barred(BASE | {"partition": "gpu"}, read_site(), strict=False)) == bool(keys)
     assert keys is None or f"add `{keys}` to" in refusal()
+
+
+@pytest.mark.parametrize("owner", ["normal", "me", "faculty"])
+@pytest.mark.parametrize(
+    ("limit", "resource", "asked", "said"),
+    [
+        ("GrpTRES", "billing", 200, "200 billing units"),
+        ("GrpTRESRunMins", "gres/gpu", 960, "960 GPU-minutes"),
+    ],
+)
+def test_billing_and_running_minutes_can_make_a_job_stuck(
+    database, owner, limit, resource, asked, said
+):
+    queue = {"1": Queued("PENDING", "AssocGrpGRESRunMinutes")}
+    database[owner][limit] = f"{resource}={asked}"
+    assert not oversized(queue)
+    database[owner][limit] = f"{resource}={asked - 1}"
+    assert oversized(queue)["1"].endswith(said)
+
+
+def test_a_shorter_time_is_the_remedy_for_too_many_running_minutes(database, refusal):
+    database["normal"]["GrpTRESRunMins"] = "gres/gpu=480"
+    assert "slurm.time=0-01:00:00" in refusal(lambda _: None, partition="gpu")
