@@ -17,7 +17,8 @@ from types import FrameType
 from launchers.arguments import BEGINS_ANEW, Parser
 from pvvae import __version__
 from pvvae.accelerator import kernel_line, settle_accelerator
-from pvvae.errors import ConfigError, memory_line, one_line, system_line
+from pvvae.config.deepspeed_file import with_deepspeed_option
+from pvvae.errors import ConfigError, Terminated, memory_line, one_line, system_line
 
 GROUPS = {
     "train": ("pipeline", "data", "train", "configs", "status", "watch", "report"),
@@ -69,7 +70,7 @@ def main(words: Sequence[str] | None = None) -> int:
         return _refuse(line)
     except KeyboardInterrupt as interrupt:
         print(f"pvvae: interrupted; {left}", file=sys.stderr)
-        return 128 + (signal.SIGTERM if isinstance(interrupt, _Terminated) else signal.SIGINT)
+        return 128 + (signal.SIGTERM if isinstance(interrupt, Terminated) else signal.SIGINT)
 
 
 def _refuse(line: str) -> int:
@@ -94,10 +95,6 @@ def _close(arguments: argparse.Namespace) -> None:
     closing(arguments.made.format_map(words), then=then)
 
 
-class _Terminated(KeyboardInterrupt):
-    """Raised on SIGTERM."""
-
-
 @contextmanager
 def _unwinding_at_sigterm() -> Iterator[None]:
     """Let SIGTERM end a command as Ctrl-C does, so that its partial files are removed."""
@@ -105,7 +102,7 @@ def _unwinding_at_sigterm() -> Iterator[None]:
 
     def end(number: int, frame: FrameType | None) -> None:
         if os.getpid() == mine:
-            raise _Terminated
+            raise Terminated
         signal.signal(number, signal.SIG_DFL)  # a forked worker: it has nothing to tidy up
         os.kill(os.getpid(), number)
 
@@ -170,6 +167,8 @@ def parse(words: Sequence[str] | None) -> argparse.Namespace:
         if "overrides" not in arguments or any(word.startswith("-") for word in others):
             whole.error(f"unrecognized arguments: {' '.join(others)}")
         arguments.overrides = [*arguments.overrides, *others]  # the parser keeps its default
+    if "deepspeed_config" in arguments:
+        arguments.overrides = with_deepspeed_option(arguments)
     return arguments
 
 

@@ -47,6 +47,7 @@ from launchers.studies.attempt import MISTAKE, ArrayTask, read_array_task
 from launchers.tuning.group import Group
 from pvvae.accelerator import refusing_old_driver, settle_accelerator
 from pvvae.config import read_overrides
+from pvvae.config.deepspeed_file import add_deepspeed_options, with_deepspeed_option
 from pvvae.config.overrides import write_override
 from pvvae.errors import ConfigError
 from pvvae.files import write_text
@@ -76,6 +77,7 @@ def main(words: Sequence[str] | None = None) -> int:
     parser.add_argument("--measure", action="store_true", help="`pvvae plan --measure`; no run")
     parser.add_argument("--minutes", type=number(Positive), help="with --measure")
     parser.add_argument("--out", type=Path, help="with --measure")
+    add_deepspeed_options(parser)
     given = sys.argv[1:] if words is None else list(words)
     settle_accelerator()
     try:
@@ -83,6 +85,7 @@ def main(words: Sequence[str] | None = None) -> int:
             if given[:1] == [TASKS]:
                 return _array_task(read_array_task(Path(given[1])))
             arguments = parser.parse_intermixed_args(given)
+            arguments.overrides = with_deepspeed_option(arguments)
             if arguments.measure:
                 return _measure(arguments)
             return _job(arguments.config, arguments.overrides)

@@ -24,7 +24,8 @@ OWN = frozenset(
         *("checkpoints", "samples", "clips", "measured", "train", "held_out", "wandb", "wandb_id"),
         *("data_seen.json", "quarantine.jsonl", "ranks.jsonl", "stalls", "profile", ".lock"),
         *(".alive", "inherited.json", "baseline", "generator.json", "rate.json", "first.json"),
-        *("inputs.json", "samples.mp4", ".files.json"),
+        *("inputs.json", "samples.mp4", ".files.json", "nearest", "nearest.json", "deepspeed"),
+        *("plugin_metrics.json", "mirroring.json"),
     )
 )
 """The files and folders that a run itself writes into its folder."""
@@ -121,13 +122,17 @@ def check_not_of_a_run(out: Path) -> None:
 def discard_results(run: Path, *, stage: str) -> None:
     """Remove what a run of ``stage`` has computed, so that it begins anew; other files stay.
 
+    Latents that an unfinished run reads, and a link to another project's run, are moved aside.
+
     Raises:
         ConfigError: for a training run, a run of another stage, or one that is running.
     """
     from pvvae.run.completeness import recorded_files
     from pvvae.run.declarations import interface_of
-    from pvvae.run.folder import is_run, read_config
+    from pvvae.run.folder import is_finished, is_run, read_config
     from pvvae.run.processes import lock_folder
+    from pvvae.run.readers import is_borrowed, readers_of
+    from pvvae.run.replaced import set_aside
 
     if not is_run(run):
         return
@@ -135,6 +140,13 @@ def discard_results(run: Path, *, stage: str) -> None:
     if (trains := interface_of(stored, run).trains) or stored.get("stage") != stage:
         what = "a training run" if trains else f"a run of stage {stored.get('stage')}"
         raise ConfigError(f"--overwrite: {run} is {what}, which is kept; choose another run=...")
+    waiting = [
+        f"{one} has yet to finish with it" for one in readers_of(run) if not is_finished(one)
+    ]
+    waiting += ["it is a link to another run"] * (run.is_symlink() and is_borrowed(run))
+    if waiting:
+        print(f"{run}: moved to {set_aside(run)}, since {waiting[0]}")
+        return
     with lock_folder(run):
         # The record of the inputs goes last: until then, what is left is still refused as stale.
         last = ("inputs.json", "data_seen.json")

@@ -97,3 +97,7 @@ def _short() -> reprlib.Repr:
     short.maxlevel, short.maxdict, short.maxlist, short.maxtuple = 3, 6, 6, 6
     short.maxstring = short.maxother = short.maxlong = 60
     return short
+
+
+class Terminated(KeyboardInterrupt):
+    """Raised on SIGTERM, so that a command unwinds as it does at Ctrl-C."""

@@ -2,6 +2,7 @@
 
 import operator
 from dataclasses import replace
+from itertools import islice
 from pathlib import Path
 from typing import Any, Literal, TypedDict
 
@@ -22,8 +23,8 @@ from pvvae.data.latents.shards import LatentDataset
 from pvvae.errors import ConfigError, quoted
 from pvvae.model import PredictiveVAE
 from pvvae.pretrained.scored_runs import latents_run
-from pvvae.pretrained.vae_source import open_vae
-from pvvae.run.fingerprints import path_in_run
+from pvvae.pretrained.vae_source import vae_versions
+from pvvae.run.fingerprints import path_in_run, project_of
 from pvvae.run.progress import say
 
 
@@ -168,24 +169,28 @@ class StoredLatents(Dataset[LatentItem]):
         return z
 
     def _open_vae(self) -> PredictiveVAE:
-        source = self._own_vae() if self._vae_source is None else str(self._vae_source)
         remedy = "name the VAE that made them, or a decoder_finetune of it, as vae="
-        try:
-            vae = open_vae(source)
-        except ConfigError as error:
-            raise ConfigError(f"{self._run}: cannot be decoded ({error}); {remedy}") from None
-        is_same = self._train.encoder in ("", encoder_digest(vae.backbone.encoder))
-        if not is_same or vae.backbone.latent_channels != self.shape[0]:
-            name = source if isinstance(source, str) else source.weights
-            raise ConfigError(f"{self._run}: {name} did not encode these latents; {remedy}")
-        return vae.requires_grad_(False)
+        problems = []
+        for source in self._own_vaes() if self._vae_source is None else [str(self._vae_source)]:
+            try:
+                for _, vae in islice(vae_versions(source), 1 if self._vae_source else None):
+                    is_same = self._train.encoder in ("", encoder_digest(vae.backbone.encoder))
+                    if is_same and vae.backbone.latent_channels == self.shape[0]:
+                        return vae.requires_grad_(False)
+                name = source if isinstance(source, str) else source.weights
+                problems.append(f"{name} did not encode these latents")
+            except ConfigError as error:
+                problems.append(f"cannot be decoded ({error})")
+        raise ConfigError(f"{self._run}: {problems[0]}; {remedy}")
 
-    def _own_vae(self) -> str | PeerConfig:
-        """The VAE that the run's config names, with a path that is valid in any working folder."""
+    def _own_vaes(self) -> list[str | PeerConfig]:
+        """The places of the VAE that the run's config names, valid in any working folder."""
         source = vae_of_latents(self._run)
-        if isinstance(source, str):
-            return str(path_in_run(self._run, source))
-        return replace(source, weights=str(path_in_run(self._run, source.weights or "")))
+        if not isinstance(source, str):
+            return [replace(source, weights=str(path_in_run(self._run, source.weights or "")))]
+        projects = filter(None, map(project_of, (self._run, self._run.resolve())))
+        places = [path_in_run(self._run, source), *(project / source for project in projects)]
+        return list(dict.fromkeys(map(str, places)))
 
 
 def _captions_of(latents: LatentDataset) -> LatentCaptions | None:

@@ -8,6 +8,7 @@ import sys
 import time
 import traceback
 from collections.abc import Sequence
+from contextlib import nullcontext
 from pathlib import Path
 from typing import NoReturn
 
@@ -21,6 +22,7 @@ if __name__ == "__main__":
 from pvvae.accelerator import keep_freed_memory, kernel_line, on_cpu, settle_accelerator
 from pvvae.config import read_overrides
 from pvvae.config.codec import find_config
+from pvvae.config.deepspeed_file import add_deepspeed_options, with_deepspeed_option
 from pvvae.errors import ConfigError, memory_line, one_line, system_line
 
 HEAD_START = 4.0
@@ -43,17 +45,25 @@ def main(words: Sequence[str] | None = None, *, check_first: bool = False) -> in
     parser.add_argument("config", type=find_config, help="a YAML file that names a stage")
     parser.add_argument("overrides", nargs="*", metavar="key.path=value")
     parser.add_argument("--local_rank", type=int, help="appended by the deepspeed launcher")
-    arguments = parser.parse_args(words)
+    parser.add_argument("--stop-file", help="save and stop when this file appears")
+    add_deepspeed_options(parser)
+    arguments = parser.parse_intermixed_args(words)
     settle_accelerator()
     if on_cpu():
         keep_freed_memory()
 
     from pvvae import distributed
-    from pvvae.run.processes import STOPPED, Stopped
+    from pvvae.run.processes import STOP_FILE_VARIABLE, STOPPED, Stopped
     from pvvae.run.progress import log_line
+    from pvvae.run.signals import saving_at_signals
 
+    if arguments.stop_file:
+        os.environ[STOP_FILE_VARIABLE] = arguments.stop_file
+    # In a group, SIGTERM is how the launcher ends the others after one process has failed.
+    is_alone = os.environ.get("WORLD_SIZE", "1") == "1" and "SLURM_STEP_ID" not in os.environ
     try:
-        _run(arguments.config, arguments.overrides, check_first=check_first)
+        with saving_at_signals() if is_alone else nullcontext():
+            _run(arguments.config, with_deepspeed_option(arguments), check_first=check_first)
         status = 0
     except (ConfigError, *UNREADABLE) as error:
         if not distributed.is_main():

@@ -41,7 +41,7 @@ class FrozenFeatures:
         """Load a hub name or a folder. On the meta device only the configuration is read.
 
         With ``video``, a model of whole clips such as V-JEPA 2 is accepted too. ``revision`` is
-        a result of :func:`revision_of`, which the weights must match.
+        a result of :func:`revision_of`, which the weights must match. The default is in TESTED.
 
         Raises:
             ValueError: if the model is not available, or is no vision Transformer.
@@ -52,7 +52,14 @@ class FrozenFeatures:
                 "train a new VAE with revision: null"
             )
         with _loading(model) as library:
-            self.network, pixels = cache_first(lambda: _load(library, model, revision))
+            pinned = revision or TESTED.get(model)
+            try:
+                self.network, pixels = cache_first(lambda: _load(library, model, pinned))
+            except OSError:
+                if pinned == revision:
+                    raise
+                # A mirror, or the cache of an earlier release, may have only the main branch.
+                self.network, pixels = cache_first(lambda: _load(library, model, None))
         self.network.eval().requires_grad_(False)
         self.depth: int = self.network.config.num_hidden_layers
         self.patch: int = self.network.config.patch_size

@@ -17,7 +17,7 @@ objective:
   weight_rec: 10.0             # ours: see pvvae/vae/objective.py, where every weight says its source
   weight_diff: 1.0             # Eq. 1
   weight_lpips: 1.0            # SSVAE, VidTok, WF-VAE
-  weight_gan: 0.1              # ours, between Open-Sora's 0.05 and VidTok's 0.2
+  weight_gan: 0.1              # ours; other projects cap the adaptive scale far lower, so their weights do not compare
   gan_start: 5000              # section 3.2; ours: counted in this stage
   weight_kl: 1.0e-5            # SSVAE's 5e-4 on the sum, as a mean
 optimizer: {lr: 5e-5, schedule: cosine, final_ratio: 0.1, warmup: 1000}  # section 4.1; warmup SSVAE

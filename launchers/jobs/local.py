@@ -18,6 +18,7 @@ from pvvae.launch import python_module
 from pvvae.run.folder import is_finished
 from pvvae.run.processes import STOPPED, hold_lifeline
 from pvvae.run.progress import log_line
+from pvvae.run.signals import saving_at_signals
 
 # --- Hostfiles, whose machines DeepSpeed reaches by pdsh and ssh
 
@@ -199,10 +200,13 @@ def run_stage(
 ) -> int:
     """Run one stage, and return its exit status, which is 128 + n if signal n killed it.
 
-    The stage's processes die with this one, however it dies.
+    The stage's processes die with this one, however it dies. At SIGTERM or Ctrl-C, they save first.
     """
-    command = stage_command(config, overrides, processes=processes, hostfile=hostfile)
-    return run_command(command, hostfile=hostfile)
+    # Other machines get none of our variables, and share only the working folder.
+    with saving_at_signals(None if hostfile is None else Path.cwd()) as request:
+        words = [*overrides, *([] if hostfile is None else [f"--stop-file={request.file}"])]
+        command = stage_command(config, words, processes=processes, hostfile=hostfile)
+        return request.status(run_command(command, hostfile=hostfile))
 
 
 def run_to_end(
@@ -247,7 +251,7 @@ def explain(status: int, folder: Path) -> None:
         return
     if status == UNFINISHED:
         what = "the launcher ended early, without saying why"
-    elif status == 130:
+    elif status in (130, 143):
         what = "interrupted"
     elif status > 128:
         reason = ", most often for want of memory" if status - 128 == signal.SIGKILL else ""

@@ -68,13 +68,19 @@ class Runner(ABC, Generic[T]):
     def end(self, number: int, result: T, /) -> int:
         """Tell ``order`` how an attempt ended. A status other than 0 stops everything."""
 
+    @property
+    def is_stopping(self) -> bool:
+        """Whether the running jobs have been asked to save. They are awaited, and no more start."""
+        return False
+
     def run(self) -> int:
         """Run until no job can start; 0, or the status with which ``end`` stopped it."""
         futures: dict[Future[T], int] = {}
         # The lifeline ends first: processes die of that, and the pool waits for them.
         with ThreadPoolExecutor(self.at_once) as pool, hold_lifeline() as lifeline:
             while True:
-                number = self.order.take(self.running) if len(futures) < self.at_once else None
+                has_room = len(futures) < self.at_once and not self.is_stopping
+                number = self.order.take(self.running) if has_room else None
                 if number is not None:
                     self.running[number] = environment = lifeline | self._share(number)
                     if (result := self.begin(number)) is None and self.at_once > 1:
@@ -88,7 +94,7 @@ class Runner(ABC, Generic[T]):
                 else:
                     return 0
                 del self.running[number]
-                if status := self.end(number, result):
+                if (status := self.end(number, result)) and not (futures and self.is_stopping):
                     return status
 
     def _share(self, number: int) -> dict[str, str]:

@@ -13,6 +13,7 @@ from typing import Any
 from launchers.jobs.local import explain, run_command
 from pvvae.accelerator import VISIBLE, on_cpu
 from pvvae.launch import python_module
+from pvvae.run.signals import saving_at_signals
 from stages import program
 
 GPUS = Path("/proc/driver/nvidia/gpus")
@@ -33,7 +34,8 @@ def is_single(processes: int | None) -> bool:
 def run_single(config: Path, sets: Mapping[str, Any], overrides: Sequence[str]) -> int:
     """Check and run a stage in one new process; return its exit status."""
     folder = program.run_folder(config, sets)
-    status = run_command([*python_module(__name__), str(config), *overrides])
+    with saving_at_signals() as request:
+        status = request.status(run_command([*python_module(__name__), str(config), *overrides]))
     explain(status, folder)
     return status
 

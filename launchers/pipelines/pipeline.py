@@ -43,7 +43,7 @@ from launchers.recipe.recipe import RecipeRequest
 from launchers.recipe.sizes import MOST_GPUS, Size, read_size
 from launchers.slurm.queue import last_line
 from pvvae import config as codec
-from pvvae.config.overrides import dotted
+from pvvae.config.overrides import dotted, write_override
 from pvvae.errors import ConfigError, one_line
 from pvvae.files import write_json
 from pvvae.run.folder import is_finished
@@ -217,6 +217,8 @@ class PipelineFile:
     tune: bool = False
     """Whether each training stage first benchmarks its speed options, once, and then uses the
     fastest."""
+    deepspeed_config: str | None = None
+    """A DeepSpeed config for all stages that train."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -460,6 +462,8 @@ def read_pipeline(path: Path, overrides: Sequence[str] = (), *, on_slurm: bool =
         without_box=file.without_box,
         variables=variables,
     )
+    if file.deepspeed_config:
+        others.insert(0, write_override("deepspeed_config", file.deepspeed_config))
     if others:
         stated = codec.apply_overrides({"slurm": {}}, own)["slurm"]
         pipeline = _adapted(pipeline, others, sized=file.sized, slurm=stated, on_slurm=on_slurm)

@@ -15,6 +15,7 @@ from typing import Any
 from arch import registry
 from arch.interface import PeerConfig
 from arch.interop.diffusers_source import fetch_vae, is_local
+from arch.interop.features import TESTED
 from arch.peers.diffusers import AnyDiffusersConfig, DiffusersConfig
 from launchers.doctor.config_requirements import wanted_by
 from launchers.doctor.file_system import locks, nearest
@@ -71,7 +72,7 @@ def hub_problems(configs: Sequence[Mapping[str, Any]], *, fetch: bool) -> Iterat
             elif fetch and not Path(name).exists() and _is_transformers_model(key, name):
                 pinned = key.removesuffix("model") + "revision"
                 with hub_errors(f"{key}: {name} is no folder, and the hub does not give it"):
-                    hub_cache.fetch(name, revision=value_at(plain, pinned))
+                    hub_cache.fetch(name, revision=value_at(plain, pinned) or TESTED.get(name))
         except ConfigError as error:
             yield str(error)
 

@@ -12,7 +12,8 @@ from typing import Annotated, Any, Union, get_args, get_origin
 
 from arch import ranges, registry
 from pvvae import config as codec
-from pvvae.config.overrides import dotted
+from pvvae.config.deepspeed_file import DEEPSPEED_KEY
+from pvvae.config.overrides import dotted, expanded
 from pvvae.errors import ConfigError, quoted
 from pvvae.run.interface import Interface, Output
 from stages import program
@@ -100,7 +101,7 @@ def with_keys(
     for stage in stages:
         reaching = _reaching(stage, keys, names)
         unused = {key: value for key, value in unused.items() if key not in reaching}
-        changed.append(stage.with_sets({path: keys[key] for key, path in reaching.items()}))
+        changed.append(stage.with_sets(_overrides(stage, keys, reaching)))
     if unused:
         raise ConfigError(_unknown(next(iter(unused)), changed, variables))
     return changed
@@ -113,7 +114,12 @@ def keys_for(stage: Stage, keys: Mapping[str, Any], *, names: set[str]) -> dict[
     in ``discriminator: null``. ``NAME.key.path``, for one of ``names``, reaches only the stages of
     that name, and takes precedence there.
     """
-    return {path: keys[key] for key, path in _reaching(stage, keys, names).items()}
+    return _overrides(stage, keys, _reaching(stage, keys, names))
+
+
+def _overrides(stage: Stage, keys: Mapping[str, Any], paths: Mapping[str, str]) -> dict[str, Any]:
+    """The values by their paths. A DeepSpeed config is read now, so queued jobs do not need it."""
+    return dict(expanded({path: keys[key] for key, path in paths.items()}, stage.plain))
 
 
 def check_values(stage: Stage, sets: Mapping[str, Any], *, file: str) -> None:
@@ -157,7 +163,8 @@ def _known_paths(plain: Mapping[str, Any], stage: Stage) -> set[str]:
     config = program.stage_module(plain, stage.config).Config
     # `lr: auto` cannot be resolved yet: ``plain`` may hold other stages' keys, or lack its own.
     networks = program.spelled_out({k: v for k, v in plain.items() if k != "optimizer"})
-    return set(_paths(config, {**plain, **networks}, ""))
+    paths = set(_paths(config, {**plain, **networks}, ""))
+    return paths | {DEEPSPEED_KEY} if "engine" in paths else paths
 
 
 def _paths(target: Any, plain: Any, prefix: str) -> Iterator[str]:

@@ -189,6 +189,14 @@ class PreparedFolder:
             differences({k: one.get(k, asked[k]) for k in asked}, asked) for one in stored
         )
 
+    @property
+    def is_captioned(self) -> bool:
+        """Whether any of its clips has a caption."""
+        return not all(
+            has_captions(index, (((), count) for _, count in self._clips[side]))
+            for side, index in self.indexes.items()
+        )
+
     def has_captions_of(self, sources: Sequence[Source]) -> bool:
         """Whether its captions are those that the sources have now."""
         captions = {source.name: source.captions for source in sources}
@@ -286,9 +294,12 @@ def prepared_elsewhere(arguments: argparse.Namespace, *, has_choices: bool) -> P
         sample = known[:: len(known) // SAMPLE + 1]
         same = sum(map(folder.holds, sample))
         if origin and not Path(origin["source"]).exists():  # moved, and perhaps edited since
-            if 2 * same > len(sample) and 2 * len(known) > len(folder.used):
-                return out
-        elif same == len(sample) and not any(folder.changes(listed, (), own_split=not has_choices)):
+            fits = 2 * same > len(sample) and 2 * len(known) > len(folder.used)
+            fits = fits and (any(one.captions for one in known) or not folder.is_captioned)
+        else:  # a copy shares the folder only if preparing it would change nothing there
+            changes = folder.changes(listed, (), own_split=not has_choices)
+            fits = same == len(sample) and not any(changes) and folder.has_captions_of(known)
+        if fits:
             return out
     return None
 

@@ -26,14 +26,25 @@ from pvvae.run.fingerprints import (
     REPLACED,
     digest_of,
     fingerprint,
+    home_of,
     peek_config,
     recorded,
     replaced_versions,
 )
-from pvvae.run.folder import checkpoint_folders, is_finished, is_run, runs_below, step_of_folder
+from pvvae.run.folder import (
+    ABANDONED,
+    abandoned_folders,
+    checkpoint_folders,
+    is_finished,
+    is_run,
+    run_of,
+    runs_below,
+    step_of_folder,
+)
 from pvvae.run.inputs import inputs_of
 from pvvae.run.optimizer_states import PARTS, optimizer_bytes, remove_optimizer
 from pvvae.run.processes import lock_folder
+from pvvae.run.readers import content_of, is_borrowed, readers_of
 from pvvae.workflows.study.runs.staleness import A_RUN
 
 LOSSES = {
@@ -73,13 +84,18 @@ class Survey:
         self._digests: dict[str, Path] = {}
         self._awaited: dict[Path, Path] = {}
         self._queue = functools.cache(queued_jobs)  # asked only if jobs were submitted
-        runs = runs_below(folder)
-        roots = {
-            p for p in (Path("runs").absolute(), *folder.absolute().parents) if p.name == "runs"
-        }
+        self._links: dict[Path, Path] = {}  # from a target to a link that leads there
+        runs = [run for run in runs_below(folder) if not self._is_elsewhere(run, folder)]
+        homes = (folder.absolute(), *(run.resolve() for run in runs))
+        above = (parent for home in homes for parent in home.parents)
+        roots = {p for p in (Path("runs").absolute(), *above) if p.name == "runs"}
         around = [path.parent for root in roots for path in find_below(root, "config.yaml")]
+        around += [one for run in runs for path in _saved(run) for one in readers_of(path)]
+        for root in (folder, *roots):
+            self._links |= {link.resolve(): link for link in _links_below(root)}
         replaced = _replaced(runs, folder)
         own = {place.resolve() for item in replaced for place in item.places}
+        self._leaving = own
         for real, run in {run.resolve(): run for run in (*around, *runs)}.items():
             if real not in own:
                 self._note_inputs(run)
@@ -88,6 +104,7 @@ class Survey:
         while staying := [r for r in replaced if "replaced" in keep or self._stays(r, present)]:
             for item in staying:
                 replaced.remove(item)
+                self._leaving.discard(item.path.resolve())
                 self._note_inputs(item.path)
         self.items += replaced
         for run in (run for run in runs if checkpoint_folders(run / "checkpoints")):
@@ -96,8 +113,22 @@ class Survey:
             else:
                 self.items += self._of_run(run, keep)
 
+    def _is_elsewhere(self, run: Path, folder: Path) -> bool:
+        """Whether a link leads out of ``folder`` to another project's run, which is left alone."""
+        real, holder = run.resolve(), (run / "checkpoints").resolve().parent
+        if holder != real and is_run(holder):
+            real = holder
+        elif real.is_relative_to(folder.resolve()) or not is_borrowed(run):
+            return False
+        self.kept[run] = f"it links to {real}; name that folder to free it"
+        return True
+
     def _note_inputs(self, run: Path) -> None:
-        if not (is_run(run) and isinstance(plain := peek_config(run), dict) and "stage" in plain):
+        if not (
+            os.access(run / "config.yaml", os.R_OK)
+            and isinstance(plain := peek_config(run), dict)
+            and "stage" in plain
+        ):
             return
         self._digests |= {one.digest: run for one in recorded(run).values()}
         inputs = inputs_of(plain, run=run, unrecorded=True).values()
@@ -113,13 +144,31 @@ class Survey:
         run = next(naming, self._digests.get(digest or ""))
         return f"{os.path.relpath(run)} reads it" if run else ""
 
+    def _noted_reader(self, checkpoints: Iterable[Path]) -> str:
+        """Say which run, in any project, has left a note that it reads one of these."""
+        runs = (run for path in checkpoints for run in readers_of(path))
+        staying = (run for run in runs if run.resolve() not in self._leaving)
+        return next((f"{os.path.relpath(run)} reads it" for run in staying), "")
+
+    def _link_to(self, path: Path) -> str:
+        real = path.resolve()
+        links = (link for target, link in self._links.items() if target.is_relative_to(real))
+        return next((f"{os.path.relpath(link)} links to it" for link in links), "")
+
     def _stays(self, item: Item, present: Collection[str]) -> bool:
         run, found = item.path, fingerprint(str(item.path))
         known = OWN | {name.partition("/")[0] for name in recorded_files(run)}
         entries = [*run.glob("[!.]*"), *run.glob("checkpoints/[!.]*")]
+        entries += run.glob(f"checkpoints/{ABANDONED}*/[!.]*")
+        known |= {path.parent.name for path in abandoned_folders(run / "checkpoints")}
+        # Training again may have given the same files, which their readers then find in its place.
+        home = home_of(run)
+        again = set(map(content_of, _saved(home) or [home]))
         steps = [path for path in entries if CHECKPOINT.fullmatch(path.name)]
         why = (
             self._reader(run, found.digest if found and found.digest not in present else None)
+            or self._noted_reader(p for p in _saved(run) or [run] if content_of(p) not in again)
+            or self._link_to(run)
             or _foreign(path for path in entries if path.name not in known and path not in steps)
             or _foreign(path for step in steps for path in _added_files(step))
             or _foreign(place for place in item.places if place.parent.name != REPLACED)
@@ -151,21 +200,38 @@ class Survey:
         folders = checkpoint_folders(run / "checkpoints")
         best = checkpoints.best(run / "checkpoints")
         chosen = value_at(peek_config(run), "loop.keep_steps") or ()
-        for path in folders:
+        for path in _saved(run):
             is_older = path != folders[-1] and "checkpoints" not in keep
             manifest = read_manifest(path) or {}
             digest = manifest.get("digest") or digest_of(manifest.get("files"))
             why = "it is a link" * path.is_symlink() or "it is damaged" * (not manifest)
             why = why or self._reader(path, digest if is_older else None)
+            if is_older:
+                why = why or self._noted_reader([path]) or self._link_to(path)
             if why := why or _foreign(_added_files(path) if is_older else ()):
                 self.kept[path] = why
             elif is_older:
                 remarks = ["the best validation score"] * bool(best and best.folder == path)
+                remarks += ["abandoned after a collapse"] * (path not in folders)
                 remarks += ["in loop.keep_steps"] * (step_of_folder(path) in chosen)
                 remarks += ["needed to train for longer"] * (path == _before_cooldown(run))
                 yield Item("checkpoints", path, "; ".join(remarks))
             elif "optimizers" not in keep and any(map(optimizer_bytes, path.glob(PARTS))):
                 yield Item("optimizers", path)
+
+
+def _saved(run: Path) -> list[Path]:
+    return [*abandoned_folders(run / "checkpoints"), *checkpoint_folders(run / "checkpoints")]
+
+
+def _links_below(folder: Path) -> Iterator[Path]:
+    """The symbolic links below a folder, except those in hidden folders, which are ours."""
+    with suppress(OSError), os.scandir(folder) as entries:
+        for entry in entries:
+            if entry.is_symlink():
+                yield Path(entry)
+            elif entry.is_dir() and not entry.name.startswith("."):
+                yield from _links_below(Path(entry))
 
 
 def _before_cooldown(run: Path) -> Path | None:
@@ -213,15 +279,17 @@ def _freed(item: Item, links: Counter[tuple[int, int]]) -> int:
     for place in (place for place in item.places if not place.is_symlink()):
         for path in filter(Path.is_file, place.glob(PARTS if rewrites else "**/*")):
             facts = path.lstat()
-            links[key := (facts.st_dev, facts.st_ino)] += 1
-            total += facts.st_size * (links[key] == facts.st_nlink)
+            key = facts.st_dev, facts.st_ino
+            if facts.st_nlink > 1:
+                links[key] += 1
+            total += facts.st_size * (facts.st_nlink in (1, links[key]))
             total -= facts.st_size - optimizer_bytes(path) if rewrites else 0
     return total
 
 
 def _delete(items: Collection[Item]) -> None:
     with ExitStack() as locks:
-        for run in {item.path.parents[1] for item in items if item.kind != "replaced"}:
+        for run in {run_of(item.path) for item in items if item.kind != "replaced"}:
             locks.enter_context(lock_folder(run, patience=0))
             if problem := damage(last := checkpoint_folders(run / "checkpoints")[-1]):
                 raise ConfigError(
@@ -257,7 +325,14 @@ def print_unneeded(folder: Path, *, keep: Collection[str], delete: bool) -> None
         ConfigError: if the folder has no runs, a run is damaged, or the disk refuses.
     """
     survey, links = Survey(folder, keep=keep), Counter[tuple[int, int]]()
-    sizes = {i: _freed(i, links) for kind in LOSSES for i in survey.items if i.kind == kind}
+    sizes = {}
+    for item in (item for kind in LOSSES for item in survey.items if item.kind == kind):
+        if (size := _freed(item, counted := links.copy())) < 0:
+            survey.kept[item.path] = (
+                "hard links share its files, so rewriting them would free nothing"
+            )
+        else:
+            sizes[item], links = size, counted
     for kind, loss in LOSSES.items():
         if items := [item for item in sizes if item.kind == kind]:
             print(f"{loss} (--keep {kind})")

@@ -6,6 +6,7 @@ import platform
 import subprocess
 import time
 from collections.abc import Mapping
+from contextlib import suppress
 from dataclasses import asdict, dataclass
 from pathlib import Path
 from typing import Any
@@ -15,14 +16,14 @@ import yaml
 from launchers.closing import counted
 from launchers.jobs.command import ConsoleCommand, typed
 from launchers.jobs.local import UNFINISHED, exit_status, pass_on_niceness, stage_command
-from launchers.slurm.queue import JOBS, SLURM_PREFIXES, log_path
+from launchers.slurm.queue import JOBS, NOISE, log_path
 from launchers.studies.request import StudyRequest
 from pvvae.config import apply_values, decode
 from pvvae.distributed import visible_cores
 from pvvae.errors import ConfigError
 from pvvae.files import names_in, write_text
 from pvvae.run.folder import is_finished
-from pvvae.run.processes import STOPPED
+from pvvae.run.processes import STOP_FILE_VARIABLE, STOPPED
 from pvvae.workflows.study.outcomes import is_complete, mark_complete
 from pvvae.workflows.study.runs.journal import Attempt, Journal
 from pvvae.workflows.study.runs.rate_choice import DIVERGED, choose
@@ -79,7 +80,9 @@ def attempt(
             start_new_session=True,
         )
         pass_on_niceness(process.pid)
-        status = exit_status(process.wait())
+        status = exit_status(
+            _wait_unless_stopped(process) if "command" in task.plain else process.wait()
+        )
     if status == 0 and "command" not in task.plain and not is_finished(task.folder):
         status = UNFINISHED
     seconds = time.monotonic() - began
@@ -87,6 +90,15 @@ def attempt(
     if status == 0 and "command" in task.plain:
         status, failed = marked(task.folder)
     return Ended(task=task, seconds=seconds, status=status, failed=failed)
+
+
+def _wait_unless_stopped(process: subprocess.Popen[bytes]) -> int:
+    """Wait for a command. It does not look for the stop file, so it gets SIGTERM instead."""
+    while not os.path.exists(os.environ.get(STOP_FILE_VARIABLE, "")):
+        with suppress(subprocess.TimeoutExpired):
+            return process.wait(0.5)
+    process.terminate()
+    return process.wait() and STOPPED
 
 
 def marked(folder: Path) -> tuple[int, str]:
@@ -112,7 +124,7 @@ def last_word(log: Path, status: int) -> str:
     """A failed run's error message: pvvae's own line, or else the last line of the log."""
     text = log.read_text(errors="replace") if log.is_file() else ""
     lines = [line.strip() for line in text.splitlines()]
-    lines = [line for line in lines if line and not line.startswith(SLURM_PREFIXES)]
+    lines = [line for line in lines if line and not NOISE.match(line)]
     own = [line.removeprefix("pvvae: ") for line in lines if line.startswith("pvvae: ")]
     said = own[-1] if own and status == MISTAKE else lines[-1] if lines else "it said nothing"
     said = DIVERGED + said if status == MISTAKE and LOWER_RATE in said else said

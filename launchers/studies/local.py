@@ -10,6 +10,7 @@ from launchers.studies.request import StudyRequest
 from launchers.studies.show import TrainingFlops, estimate
 from pvvae.errors import ConfigError
 from pvvae.run.processes import lock_folder
+from pvvae.run.signals import saving_at_signals
 from pvvae.workflows.study.runs.gathering import settle
 from pvvae.workflows.study.runs.journal import Attempt
 from pvvae.workflows.study.runs.rate_choice import DIVERGED, choose, stored_choice
@@ -50,7 +51,12 @@ class _Runner(Runner[Ended]):
 
     def run(self) -> int:
         self._settle_cells()
-        return super().run() or min(self._failed, 1)
+        with saving_at_signals() as self._request:
+            return self._request.status(super().run() or min(self._failed, 1))
+
+    @property
+    def is_stopping(self) -> bool:
+        return self._request.file.exists()
 
     def begin(self, number: int) -> Ended | None:
         task = self._tasks[number]
@@ -78,7 +84,7 @@ class _Runner(Runner[Ended]):
 
     def end(self, number: int, ended: Ended) -> int:
         task = ended.task
-        if ended.status in ENDED:
+        if ended.status in ENDED or (ended.status and self._request.number):
             _say(f"{task.name}: stopped; run the same command again to continue")
             return ended.status
         self._asked.journal.add(

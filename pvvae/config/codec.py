@@ -18,7 +18,8 @@ from pathlib import Path
 from typing import Annotated, Any, TypeVar, Union, get_args, get_origin
 
 from arch import ranges, registry
-from pvvae.config.overrides import merge
+from pvvae.config.deepspeed_file import DEEPSPEED_KEY, deepspeed_beside
+from pvvae.config.overrides import apply_values, merge
 from pvvae.config.reading import list_of_texts, read_config_file
 from pvvae.errors import ConfigError, one_line, quoted, shown
 from pvvae.packages import HOME
@@ -66,7 +67,10 @@ def read_yaml(path: Path) -> dict[str, Any]:
         ConfigError: for a missing file, broken YAML, a file that is not a mapping, or files that
             extend one another in a circle.
     """
-    return _read(path, below=(), count=itertools.count(1))
+    data = _read(path, below=(), count=itertools.count(1))
+    if DEEPSPEED_KEY in data and "stage" in data:
+        return apply_values(data, {DEEPSPEED_KEY: data.pop(DEEPSPEED_KEY)})
+    return data
 
 
 def _read(path: Path, *, below: tuple[Path, ...], count: Iterator[int]) -> dict[str, Any]:
@@ -81,6 +85,7 @@ def _read(path: Path, *, below: tuple[Path, ...], count: Iterator[int]) -> dict[
     bases = list_of_texts([bases] if isinstance(bases, str) else bases, f"{path}: extends")
     plugins = list_of_texts(data.get("plugins") or [], f"{path}: plugins")
     data["plugins"] = [str((path.parent / plugin).resolve()) for plugin in plugins]
+    data |= deepspeed_beside(data, path)
     merged: dict[str, Any] = {}
     for base in bases:
         found = find_config(base, path.parent)

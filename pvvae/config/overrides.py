@@ -5,6 +5,7 @@ from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from typing import Any
 
+from pvvae.config.deepspeed_file import DEEPSPEED_KEY, deepspeed_keys
 from pvvae.config.reading import parse_yaml
 from pvvae.errors import ConfigError, quoted
 
@@ -79,13 +80,26 @@ def dotted(nested: Mapping[str, Any], prefix: str = "") -> dict[str, Any]:
     return flat
 
 
+def expanded(values: Mapping[str, Any], data: Mapping[str, Any]) -> Mapping[str, Any]:
+    """Overrides for the stage ``data``, with a DeepSpeed config replaced by the keys it sets."""
+    if DEEPSPEED_KEY not in values or "stage" not in data:
+        return values
+    found: dict[str, Any] = {}
+    for path, value in values.items():
+        new = {path: value}
+        if path == DEEPSPEED_KEY:
+            new = deepspeed_keys(value, has_discriminator="discriminator" in data)
+        found = {key: old for key, old in found.items() if key not in new} | new
+    return found
+
+
 def apply_values(data: Mapping[str, Any], values: Mapping[str, Any]) -> dict[str, Any]:
     """Apply values by ``key.path``, one after another.
 
     Raises:
         ConfigError: for a path through something that is no mapping.
     """
-    for path, value in values.items():
+    for path, value in expanded(values, data).items():
         layer: Any = value
         for part in reversed(path.split(".")):
             layer = {part: layer}

@@ -1,6 +1,6 @@
 """A generator is a trained denoiser with its metadata and its VAE. This loads and exports one."""
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from functools import cached_property
 from pathlib import Path
@@ -21,13 +21,13 @@ from pvvae.model import PredictiveVAE
 from pvvae.pretrained.box import located
 from pvvae.pretrained.denoisers import generator_facts, load_denoiser
 from pvvae.pretrained.generator_files import FileRecord, GeneratorFacts, is_pipeline, write_pipeline
-from pvvae.pretrained.runs import load_vae, trained_frames, trained_sizes, vae_config
+from pvvae.pretrained.runs import trained_frames, trained_sizes, vae_config
 from pvvae.pretrained.scored_runs import scored_generator
 from pvvae.pretrained.text_encoder import TextConfig, TextEncoder
 from pvvae.pretrained.vae_folder import AutoencoderConfig, describe
-from pvvae.pretrained.vae_source import open_vae
+from pvvae.pretrained.vae_source import open_vae, vae_versions
 from pvvae.run.fingerprints import places_of
-from pvvae.run.folder import checkpoint_folders, is_run, step_of_folder
+from pvvae.run.folder import is_run, step_of_folder
 from pvvae.run.progress import say
 from pvvae.vae.predictor import prediction_facts
 
@@ -196,14 +196,15 @@ class Generator(Sampleable):
             name = source if isinstance(source, str) else source.name
             problem = f"the encoder of {name} has changed since it made the latents"
             try:
-                found = next((v for v in _versions(source) if self._is_decoded_by(v[1])), None)
+                found = next((v for v in vae_versions(source) if self._is_decoded_by(v[1])), None)
             except ConfigError as error:
                 problem, found = f"its VAE does not open ({error})", None
             if found is not None:
-                step, vae = found
-                if step is not None:
+                checkpoint, vae = found
+                if checkpoint is not None:
                     say(
-                        f"{name}: has trained on; decoding with step {step}, which made the latents"
+                        f"{name}: has trained on or been replaced; decoding with step "
+                        f"{step_of_folder(checkpoint)}, which made the latents ({checkpoint})"
                     )
                 return source, vae
         raise ConfigError(
@@ -246,14 +247,6 @@ def open_as_scored(source: str | Path, *, vae: Path | None = None) -> Generator:
             except ConfigError as error:
                 say(f"{scored.latte}: its fine-tuned decoder is left out: {error}")
     return replace(generator, facts=facts, decoder=vae, average=scored.average)
-
-
-def _versions(source: str | PeerConfig) -> Iterator[tuple[int | None, PredictiveVAE]]:
-    """Yield a VAE's latest weights, then each earlier checkpoint that its run has kept."""
-    yield None, open_vae(source)
-    if isinstance(source, str):
-        for folder in checkpoint_folders(Path(source) / "checkpoints")[-2::-1]:
-            yield step_of_folder(folder), load_vae(Path(source), step=step_of_folder(folder))
 
 
 # --- Choosing classes

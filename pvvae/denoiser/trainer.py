@@ -131,6 +131,7 @@ def train_denoiser(
             config.check_text()
             start_branch(config, stage=stage)
             trainer = DenoiserTrainer(config, count=count, folder=run.folder)
+            trainer.engine.store_settings(run.folder, name="denoiser")
             latents = trainer.latents
             captions = "" if latents.captions is None else latents.captions.digest
             distributed.from_main(lambda: check_same_captions(run.folder, captions))

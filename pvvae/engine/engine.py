@@ -2,6 +2,7 @@
 
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import contextmanager
+from copy import deepcopy
 from pathlib import Path
 from typing import Any
 
@@ -23,6 +24,7 @@ from pvvae.engine.settings import (
 )
 from pvvae.engine.sharding import Sharding
 from pvvae.engine.update import pending_update
+from pvvae.files import write_json
 from pvvae.run.fragments import AVERAGE, WEIGHT, Fragment, FragmentReader, write_fragments
 
 
@@ -62,6 +64,7 @@ class Engine:
             on_cpu=not torch.cuda.is_available(),
         )
         self.config = config
+        self._settings = deepcopy(settings)  # DeepSpeed removes some as it reads them
         self.trained = sum(p.numel() for p in trainable)
         """Number of trainable parameters, before sharding."""
         if config.memory_format == "channels_first":
@@ -91,6 +94,11 @@ class Engine:
         self._average: list[Tensor] | None = None
         if config.ema_decay is not None:
             self._average = [shard.detach().clone() for shard in self._sharding.weights()]
+
+    def store_settings(self, run: Path, *, name: str) -> None:
+        """Write the config that DeepSpeed received to RUN/deepspeed/NAME.json."""
+        if distributed.is_main():
+            write_json(run / "deepspeed" / f"{name}.json", self._settings)
 
     @property
     def network(self) -> nn.Module:

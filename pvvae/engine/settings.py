@@ -12,7 +12,8 @@ from torch import nn
 
 from arch.ranges import Decay, Range, Share, Step, Weight
 from arch.registry import family_in, register
-from pvvae.config import check_ranges
+from pvvae.config import check_ranges, merge
+from pvvae.config.deepspeed_file import check_passed
 from pvvae.engine.segments import Recomputed
 from pvvae.engine.sharding import MOMENTS, Sharding
 from pvvae.engine.update import Update, UpdateCost
@@ -166,9 +167,15 @@ class EngineConfig:
     reduce_precision: Literal["fp32"] | None = None
     """fp32 sums gradients across processes in float32, which doubles their traffic under bf16. null
     sums them in ``precision``."""
+    deepspeed: dict[str, Any] | None = field(
+        default=None, hash=False, metadata={"omit_default": True}
+    )
+    """The settings of ``deepspeed_config=FILE`` that have no key here, and that DeepSpeed gets as
+    they are."""
 
     def __post_init__(self) -> None:
         check_ranges(self)
+        check_passed(self.deepspeed or {})
         if self.deterministic and self.autotune:
             raise ValueError(
                 "autotune chooses kernels by timing them, which is not deterministic; set only "
@@ -215,7 +222,7 @@ def deepspeed_settings(
     """
     bucket = min(config.bucket_elements, elements)
     bucket += bucket % 2  # ZeRO asserts an even size
-    return {
+    ours = {
         # A placeholder: the engine does not use it, and our micro-batches vary in size.
         "train_micro_batch_size_per_gpu": 1,
         "gradient_accumulation_steps": accumulation,
@@ -261,6 +268,7 @@ def deepspeed_settings(
         },
         "zero_force_ds_cpu_optimizer": False,  # allows offloading with torch's AdamW
     }
+    return merge(ours, config.deepspeed or {})
 
 
 # --- GPU kernels and precision

@@ -33,7 +33,8 @@ def checkpoint_of(run: Path, step: int | None = None) -> Checkpoint:
     if run_of(run) != run:
         if step not in (None, step_of_folder(run)):
             raise ConfigError(f"{run}: is not of step {step}; name its run, or leave the step out")
-        run, step = run_of(run), step_of_folder(run)
+        read_config(run_of(run))
+        return checkpoints.at_step(run.parent, step_of_folder(run))
     read_config(run)
     if step is not None:
         return checkpoints.at_step(run / "checkpoints", step)

@@ -4,6 +4,8 @@ A name is first tried as a peer (:func:`peer_of`). All others go to ``resolve_va
 """
 
 import dataclasses
+from collections.abc import Iterator
+from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, TypeVar, get_args
@@ -25,6 +27,7 @@ from pvvae.pretrained.stored_facts import CLASS, header, vae_tensors
 from pvvae.pretrained.vae_folder import WEIGHTS, is_ours
 from pvvae.pretrained.weight_files import fill, model_folder
 from pvvae.run.folder import is_run, run_of
+from pvvae.run.readers import earlier_weights
 from pvvae.run.run import RunConfig
 
 # --- Names of peers
@@ -280,3 +283,21 @@ class EncodedClips(ClipShape, RunConfig):
         vae = open_vae(self.vae)
         self.grid(vae.backbone)
         return vae.to(distributed.device())
+
+
+def vae_versions(source: str | PeerConfig) -> Iterator[tuple[Path | None, PredictiveVAE]]:
+    """Yield a VAE as it is now, and then each checkpoint that is kept of it or its predecessors.
+
+    Raises:
+        ConfigError: at the end, if the VAE itself does not open.
+    """
+    problem = None
+    try:
+        yield None, open_vae(source)
+    except ConfigError as error:
+        problem = error
+    for checkpoint in earlier_weights(Path(source)) if isinstance(source, str) else ():
+        with suppress(ConfigError):
+            yield checkpoint, open_vae(str(checkpoint))
+    if problem:
+        raise problem

@@ -4,13 +4,13 @@ Begin at ``Run`` in ``run.py``, which writes the folder; ``folder.py`` reads it,
 decides which settings may change. ``checkpoints.py`` writes and prunes checkpoints, whose tensors
 ``fragments.py`` stores and ``optimizer_states.py`` thins out. ``items.py`` resumes stages without
 steps. ``completeness.py`` notices lost files, ``replaced.py`` moves replaced runs aside, and
-``quarantine.py`` lists unusable clips.
+``quarantine.py`` lists unusable clips. ``readers.py`` says what other runs still need.
 
 A stage declares its inputs with ``interface.py``, and ``declarations.py`` looks them up.
 ``fingerprints.py`` and ``data_seen.py`` hash them, ``inputs.py`` finds those that changed, and
 ``outdated.py`` decides whether that outdates the run.
 
 ``progress.py`` prints messages and bars, and ``tracking.py`` logs to wandb and trackio.
-``processes.py`` has locks and stop requests, and ``group_hang.py`` ends hung runs. The training
-loop is in ``pvvae.training``.
+``processes.py`` has locks and stop requests, ``signals.py`` makes such a request at SIGTERM, and
+``group_hang.py`` ends hung runs. The training loop is in ``pvvae.training``.
 """

@@ -5,6 +5,7 @@ called ``step_`` and eight digits was written in full, and its manifest lists it
 with other names are never read, counted or removed.
 """
 
+import itertools
 import json
 import math
 import os
@@ -24,7 +25,8 @@ from pvvae.distributed.collectives import alive
 from pvvae.errors import ConfigError
 from pvvae.files import names_in, raise_if_unwritable
 from pvvae.run.completeness import MANIFEST, missing_part
-from pvvae.run.folder import checkpoint_folders, step_of_folder
+from pvvae.run.folder import ABANDONED, checkpoint_folders, step_of_folder
+from pvvae.run.readers import is_needed
 
 # --- The manifest
 
@@ -258,7 +260,7 @@ class Writer:
         if best_one := best(self._folder, since=self._best_since, until=step):
             kept.add(best_one.folder)
         for path in done:
-            if path not in kept:
+            if path not in kept and not is_needed(path):
                 _remove(path)
 
 
@@ -296,10 +298,31 @@ def _score(checkpoint: Checkpoint) -> float:
 
 
 def remove_after(folder: Path, step: int) -> None:
-    """Remove the checkpoints after ``step``, the newest first."""
+    """Remove the checkpoints after ``step``. Those that another run needs are only moved aside."""
     for path in reversed(checkpoint_folders(folder)):
-        if step_of_folder(path) > step:
+        if step_of_folder(path) > step and not is_needed(path):
             _remove(path)
+    abandon_after(folder, step, into=next_abandoned(folder))
+
+
+def next_abandoned(folder: Path) -> Path:
+    """An unused folder for the checkpoints that a run goes back on."""
+    paths = (folder / f"{ABANDONED}{number}" for number in itertools.count(1))
+    return next(path for path in paths if not path.exists())
+
+
+def abandon_after(folder: Path, step: int, *, into: Path) -> None:
+    """Move the checkpoints after ``step`` to where they load, but no run resumes from them."""
+    for path in reversed(checkpoint_folders(folder)):
+        if step_of_folder(path) <= step:
+            return
+        into.mkdir(exist_ok=True)
+        if (
+            into / path.name
+        ).exists():  # the run has skipped this one as damaged, and saved it anew
+            _remove(path)
+        else:
+            path.rename(into / path.name)
 
 
 def at_step(folder: Path, step: int) -> Checkpoint:

@@ -41,15 +41,27 @@ def peek_config(run: Path) -> Any:
     return _parsed(read_text(path), str(path))
 
 
+def home_of(run: Path) -> Path:
+    """The path that a replaced run had before. Any other run's path is returned unchanged."""
+    if run.parent.name != REPLACED:
+        return run
+    return run.parent.with_name(run.name.rpartition("-")[0] or run.name)
+
+
+def project_of(run: Path) -> Path | None:
+    """The folder in which a run was started, if its path still ends as its config says."""
+    plain, whole = peek_config(run), home_of(run.absolute())
+    own = Path(str(plain.get("run", "") if isinstance(plain, dict) else ""))
+    if not own.is_absolute() and own.parts and whole.parts[-len(own.parts) :] == own.parts:
+        return whole.parents[len(own.parts) - 1]
+    return None
+
+
 def path_in_run(run: Path, name: str) -> Path:
     """A path from a run's config, which is relative to the folder that the run was started in."""
-    plain = peek_config(run)
-    own = Path(str(plain.get("run", "") if isinstance(plain, dict) else ""))
-    for whole in (run.absolute(), run.resolve()):
-        if not own.is_absolute() and own.parts and whole.parts[-len(own.parts) :] == own.parts:
-            path = whole.parents[len(own.parts) - 1] / name
-            if path.exists():
-                return path
+    for project in filter(None, map(project_of, (run, run.resolve()))):
+        if (project / name).exists():
+            return project / name
     return Path(name)
 
 

@@ -28,12 +28,15 @@ INHERITED = "inherited.json"
 BEGUN = (
     *("config.yaml", "provenance.json", "data.json", "data_seen.json", "progress.json"),
     *("wandb", "wandb_id", "stalls", "profile", "baseline", INHERITED, GENERATOR, INPUTS),
+    "deepspeed",
 )
 """The files and folders that a run may write before its first result."""
 QUARANTINE = "quarantine.jsonl"
 """In the run folder: clips that could not be used, and which took their places."""
 BEST = '"kind": "best"'
 """Marks the line of metrics.jsonl with which early stopping ends a run."""
+ABANDONED = "abandoned_"
+"""In ``checkpoints/``: the prefix of the folders with the steps that a run went back on."""
 STAGE = re.compile(rb"^stage:", re.MULTILINE)
 
 
@@ -41,6 +44,12 @@ def checkpoint_folders(folder: Path) -> list[Path]:
     """The checkpoints in a ``checkpoints/`` folder, oldest first."""
     found = (p for p in folder.glob("step_*") if CHECKPOINT.fullmatch(p.name))
     return sorted(path for path in found if path.is_dir())
+
+
+def abandoned_folders(folder: Path) -> list[Path]:
+    """The checkpoints in a ``checkpoints/`` folder that the run has gone back on."""
+    attempts = sorted(folder.glob(f"{ABANDONED}*"))
+    return [path for attempt in attempts for path in checkpoint_folders(attempt)]
 
 
 def step_of_folder(path: Path) -> int:
@@ -65,10 +74,9 @@ def is_run(folder: Path) -> bool:
 
 def run_of(path: Path) -> Path:
     """The run folder of the checkpoint ``path``. Any other path is returned unchanged."""
-    is_checkpoint = (
-        path.parent.name == "checkpoints" and path.name.removeprefix("step_").isdecimal()
-    )
-    return path.parent.parent if is_checkpoint and is_run(path.parent.parent) else path
+    folder = path.parent.parent if path.parent.name.startswith(ABANDONED) else path.parent
+    is_checkpoint = folder.name == "checkpoints" and path.name.removeprefix("step_").isdecimal()
+    return folder.parent if is_checkpoint and is_run(folder.parent) else path
 
 
 def read_config(folder: Path) -> dict[str, Any]:

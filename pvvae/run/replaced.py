@@ -14,6 +14,7 @@ from pvvae.run.fingerprints import (
     version_number,
 )
 from pvvae.run.processes import lock_folder
+from pvvae.run.readers import is_borrowed
 
 RETRAINED = ".retrained"
 """Marks a run that ``--retrain`` has replaced, which the same settings must not bring back."""
@@ -23,7 +24,8 @@ def set_aside(run: Path, *, for_good: bool = False) -> Path:
     """Move a run to ``.replaced/NAME-N`` beside it, and return that folder.
 
     If the run or its checkpoints are a link to another disk, the link stays for the next run. Its
-    contents move to ``.replaced`` on that disk, and the returned folder links to them.
+    contents move to ``.replaced`` on that disk, and the returned folder links to them. A link to
+    another project's run is moved itself, so that run stays where it is.
 
     Raises:
         ConfigError: if another process is writing the run, or it cannot be moved.
@@ -31,6 +33,10 @@ def set_aside(run: Path, *, for_good: bool = False) -> Path:
     checkpoints = run / "checkpoints"
     disk = checkpoints.resolve() if checkpoints.is_symlink() and checkpoints.exists() else None
     try:
+        if run.is_symlink() and is_borrowed(run):
+            (aside := _next_version(run)).symlink_to(run.resolve())
+            run.unlink()
+            return aside
         with lock_folder(run):
             aside = _next_version(run)
             # Both places are made first, so that a disk which refuses leaves the run as it was.
@@ -81,7 +87,7 @@ def bring_back(earlier: Path, run: Path) -> None:
         checkpoints.unlink()
     source, target = earlier.resolve(), run.resolve()
     if earlier.is_symlink() and source.parent.name != REPLACED and not run.exists():
-        earlier.rename(run)  # releases before 0.7.0 moved the link itself
+        earlier.rename(run)  # the link itself was moved
         return
     # Between two disks this is a copy, which gets its name only when it is complete.
     partial = target.with_name(f".{target.name}.partial")

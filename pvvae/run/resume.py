@@ -15,6 +15,7 @@ from typing import Any
 from pvvae import config as codec
 from pvvae.config import apply_values
 from pvvae.config.codec import find_config, restricted, shipped_name, with_defaults
+from pvvae.config.deepspeed_file import DEEPSPEED_KEY, deepspeed_beside, deepspeed_keys
 from pvvae.config.reading import read_config_file, read_object
 from pvvae.errors import ConfigError
 from pvvae.files import write_json
@@ -54,7 +55,7 @@ def recording(request: Request) -> Iterator[None]:
 
 def request_of(path: Path, sets: Mapping[str, Any]) -> Request:
     """Find the shipped configs and user-set keys of a valid config file and its overrides."""
-    shipped, stated = [], set(_paths(sets))
+    shipped, stated = [], set(_stated(sets))
     files = [path]
     for file in files:
         if name := shipped_name(file):
@@ -64,7 +65,7 @@ def request_of(path: Path, sets: Mapping[str, Any]) -> Request:
         bases = data.pop("extends", None) or []
         bases = [bases] if isinstance(bases, str) else bases
         files += [find_config(base, file.parent) for base in bases]
-        stated.update(_paths(data))
+        stated.update(_stated(data | deepspeed_beside(data, file)))
     return Request(shipped=tuple(shipped), stated=tuple(sorted(stated)))
 
 
@@ -79,6 +80,10 @@ def stated_before(
     name = re.escape(shipped_name(path) or path.name)
     found = re.search(rf"[ /]{name}( .*)?$", str(provenance.get("command")))
     return tuple(re.findall(r" ([\w.]+)=", found[1] or "")) if found else None
+
+
+def _stated(values: Mapping[str, Any]) -> list[str]:
+    return [*_paths(values), *deepspeed_keys(values.get(DEEPSPEED_KEY), has_discriminator=True)]
 
 
 def _paths(data: Mapping[str, Any], prefix: str = "") -> Iterator[str]:
@@ -392,6 +397,7 @@ def bound(plain: Mapping[str, Any]) -> dict[str, Any]:
     for name, keys in FREE_WITHIN.items():
         if isinstance(fixed.get(name), dict):
             fixed[name] = fixed[name] | dict.fromkeys(keys)
+            fixed[name].pop("deepspeed", None)  # it is free too, but a null would change hashes
     return fixed
 
 
@@ -514,6 +520,8 @@ def _replaced(stored: Any, current: Any, path: list[str], *, stated: bool) -> An
     key, *rest = path
     if key == "name" and stored.get(key) != current.get(key):
         return current  # another network has other keys
+    if key == "deepspeed" and key not in current:  # the user no longer gives the file
+        return {name: value for name, value in stored.items() if name != key}
     if key not in current or (rest and key not in stored and not stated):
         return stored
     return {**stored, key: _replaced(stored.get(key), current[key], rest, stated=stated)}

@@ -8,6 +8,7 @@ measured/, stalls/ or profile/.
 import dataclasses
 import inspect
 import json
+import os
 import platform
 import subprocess
 import sys
@@ -54,6 +55,7 @@ from pvvae.run.inputs import GENERATOR, keep_inputs, notes_on_inputs
 from pvvae.run.interface import DECLARED
 from pvvae.run.processes import lock_folder, unlock_folder
 from pvvae.run.progress import say
+from pvvae.run.readers import STARTED_AT, note_reader
 from pvvae.run.resume import (
     CURRENT_REQUEST,
     MIGRATED,
@@ -229,12 +231,14 @@ class Run:
         if not (self.folder / "provenance.json").exists():
             interface = DECLARED.get(file_name(type(config)))
             declared = {INTERFACE: asdict(interface)} if interface else {}
-            write_json(self.folder / PROVENANCE, provenance() | declared | {STOPS_COLLAPSE: True})
+            facts = {STOPS_COLLAPSE: True, STARTED_AT: os.path.abspath(self.folder)}
+            write_json(self.folder / PROVENANCE, provenance() | declared | facts)
         if not self.finished:  # a run that is complete asks no server
             self._record_data()
             for line in notes_on_inputs(self.folder, self._plain):
                 say(line)
             keep_inputs(self.folder, self._plain, unused=self._unused)
+            note_reader(self.folder)
         self._tracker = Tracker(config.tracking, folder=self.folder, settings=self._plain)
 
     def _migrate(self, *, goes_on: bool) -> None:

@@ -219,6 +219,7 @@ def run_loop(
         on_collapse=config.on_collapse,
         evaluate_every=config.evaluate_every,
         gan_start=gan_start,
+        warmup=warmup,
     )
     saver = _saver(trainer, run, log, best, recovery, steps=steps, config=config)
     step = recovery.resume()
@@ -236,6 +237,8 @@ def run_loop(
                 if step % config.evaluate_every == 0 or step == steps:
                     score = log.validate(step)
                     goes_back = recovery.has_collapsed(ends=step == steps or best.is_over(step))
+                else:
+                    recovery.warn_of_loss()
             if goes_back:
                 saver.wait()
                 step = recovery.roll_back(step)

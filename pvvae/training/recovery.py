@@ -2,6 +2,8 @@
 
 import math
 import shlex
+import shutil
+from pathlib import Path
 from typing import Literal, NoReturn
 
 from pvvae import distributed
@@ -121,12 +123,15 @@ class Recovery:
         on_collapse: OnCollapse | None = "ignore",
         evaluate_every: int = 1,
         gan_start: int | None = None,
+        warmup: int = 0,
     ) -> None:
         self._trainer, self._run, self._log, self._best = trainer, run, log, best
         self._max_skips, self._max_rollbacks, self._skips = max_skips, max_rollbacks, 0
         self._on_collapse = on_collapse or distributed.from_main(self._default_on_collapse)
         self._evaluate_every, self._gan_start = evaluate_every, gan_start
         self._verdict, self._has_overfitted = Verdict(), False
+        self._warmup, self._has_alarmed = warmup, False
+        self._doubts: set[str] = set()
         self.resumed = False
         """Whether :meth:`resume` found a checkpoint."""
 
@@ -148,6 +153,14 @@ class Recovery:
         self._skips = self._skips + 1 if skipped else 0
         return self._skips == self._max_skips
 
+    def warn_of_loss(self) -> None:
+        """Say at once if the training loss has jumped between two validations. Not collective."""
+        alarm = self._log.collapse.alarm
+        is_new = alarm and not self._has_alarmed and self._verdict.since is None
+        if is_new and self._on_collapse != "ignore":
+            self._has_alarmed = True
+            say(f"{self._run.folder}: warning: {alarm}; the next validations will judge the run")
+
     def has_collapsed(self, *, ends: bool) -> bool:
         """Print any warning about the latest validation; return whether the run must roll back.
 
@@ -164,21 +177,30 @@ class Recovery:
                 "overfit, so consider more videos, fewer steps or loop.patience"
             )
         if now.since is None:
-            if before.since is not None and not now.overfits:
+            self._has_alarmed = False
+            if before.since is not None and not (now.overfits or before.doubt):
                 say(f"{folder}: has recovered from the collapse at step {before.since}")
+            return False
+        if now.doubt:
+            if now.doubt not in self._doubts or ends:
+                self._doubts.add(now.doubt)
+                say(
+                    f"{folder}: warning: {now.finding}. The run is not stopped, because "
+                    f"{now.doubt}. If you did not expect this, {now.advice}"
+                )
             return False
         if self._best.step is not None and self._best.step <= now.healthy_step:
             outlook = "loop.patience will end the run at its best step"
         elif self._on_collapse == "warn":
             outlook = "The run does not roll back without loop.on_collapse=roll_back"
-        elif now.lasts or ends:
+        elif now.lasts or (ends and now.is_clear):
             return True
+        elif ends:
+            outlook = "This may be a passing dip, so the run finishes; look at its samples"
         else:
             outlook = "If this lasts, the run will roll back or fail"
-        if before.since is None or ends:
-            say(
-                f"{folder}: warning: training has collapsed: {now.finding}; {now.advice}. {outlook}"
-            )
+        if before.since is None or before.doubt or ends:
+            say(f"{folder}: warning: {now.headline}: {now.finding}; {now.advice}. {outlook}")
         return False
 
     def fallback_step(self) -> int:
@@ -216,7 +238,10 @@ class Recovery:
 
     def _before_collapse(self, done: int) -> tuple[checkpoints.Checkpoint, str]:
         run, verdict = self._run, self._verdict
-        why = f"{run.folder}: training has collapsed: {verdict.finding}"
+        why = f"{run.folder}: {verdict.headline}: {verdict.finding}"
+        aside = self._keep_weights(done)
+        if not verdict.can_retry:
+            self._fail(done, why)
         found = self._newest(until=verdict.healthy_step)
         if found is None:
             self._fail(done, f"{why}, and there is no healthy checkpoint to return to")
@@ -228,8 +253,22 @@ class Recovery:
             export = f"pvvae export {folder} healthy --format pretrained --step {found.step}"
             self._fail(done, why + after, f", with init=healthy after `{export}`")
         # These go before the log is rewound. A run that is killed in between repeats the collapse.
-        distributed.from_main(lambda: checkpoints.remove_after(run.checkpoints, found.step))
+        distributed.from_main(
+            lambda: checkpoints.abandon_after(run.checkpoints, found.step, into=aside)
+        )
         return found, why
+
+    def _keep_weights(self, done: int) -> Path:
+        """Save the present state and log where no run resumes from them, and return that folder."""
+        run = self._run
+        aside = distributed.from_main(lambda: checkpoints.next_abandoned(run.checkpoints))
+        with checkpoints.Writer(aside, keep_last=1) as writer:
+            writer.save(done, write=self._trainer.snapshot(), facts={"score": None})
+        distributed.barrier()
+        if distributed.is_main():
+            shutil.copy(run.folder / "metrics.jsonl", aside)
+        say(f"{run.folder}: the weights of step {done} are kept in {aside}")
+        return aside
 
     def _fail(self, done: int, why: str, start: str = "") -> NoReturn:
         verdict = self._verdict
@@ -259,7 +298,9 @@ class Recovery:
         self._skips, self._verdict = 0, Verdict()
         self._log.restart()
         distributed.from_main(
-            lambda: self._log.replay(evaluate_every=self._evaluate_every, gan_start=self._gan_start)
+            lambda: self._log.replay(
+                evaluate_every=self._evaluate_every, gan_start=self._gan_start, warmup=self._warmup
+            )
         )
         self._trainer.start(step, rollbacks=rollbacks)
         self._best.load(step)

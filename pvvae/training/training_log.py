@@ -11,11 +11,18 @@ from tqdm import tqdm
 from pvvae import distributed
 from pvvae.run import checkpoints
 from pvvae.run.declarations import NEW_DATA_STEP, read_provenance
-from pvvae.run.folder import read_metrics
+from pvvae.run.folder import read_config, read_metrics
 from pvvae.run.progress import say, say_step
 from pvvae.run.run import Run
 from pvvae.training.collapse import CollapseDetector
-from pvvae.training.monitoring.alerts import DataWait, DeadNetworks, Planned, SlowSteps, end_if
+from pvvae.training.monitoring.alerts import (
+    DataWait,
+    DeadNetworks,
+    Planned,
+    SlowSteps,
+    UnusedLatents,
+    end_if,
+)
 from pvvae.training.monitoring.interval import main_losses, note_ranks, summary
 from pvvae.training.monitoring.monitor import Monitor, MonitorConfig
 from pvvae.training.monitoring.throughput import memory
@@ -40,6 +47,7 @@ class TrainingLog:
         self.monitor = Monitor(watch, folder=run.folder)
         self._interval = self.monitor.window(trainer.wait, trainer.work)
         self._dead = DeadNetworks(watch.max_dead)
+        self._unused = UnusedLatents()
         self._advisers = (DataWait(), SlowSteps(planned)) if distributed.is_main() else ()
         self.collapse = CollapseDetector()
         """The collapse detector. Only the main process's has seen the log from before a resume."""
@@ -49,10 +57,13 @@ class TrainingLog:
         self._trainer.quarantine.restart(share=self._watch.max_unusable)
         self._dead = DeadNetworks(self._watch.max_dead)
 
-    def replay(self, *, evaluate_every: int, gan_start: int | None) -> None:
+    def replay(self, *, evaluate_every: int, gan_start: int | None, warmup: int = 0) -> None:
         """Rebuild the collapse detector from the run's stored log."""
         start = read_provenance(self._run.folder).get(NEW_DATA_STEP, 0)
-        self.collapse = CollapseDetector(gan_start=gan_start, start=start)
+        pretrained = bool(read_config(self._run.folder).get("init"))
+        self.collapse = CollapseDetector(
+            gan_start=gan_start, start=start, warmup=warmup, pretrained=pretrained
+        )
         self.collapse.replay(read_metrics(self._run.folder), every=evaluate_every)
 
     @contextmanager
@@ -85,6 +96,8 @@ class TrainingLog:
         run.log(done, "train", means | rates, times=times)
         self.collapse.add(done, means | rates)
         say_step(summary(done, self._steps, means, times))
+        if unused := self._unused.advice(means | rates, done=done, is_last=done == self._steps):
+            say(f"{run.folder}: warning: {unused}")
         for adviser in self._advisers:
             if advice := adviser.advice(times, steps=self.every):
                 say(advice)

@@ -153,6 +153,9 @@ def train(
 
                 start_branch(config, stage=stage)
             trainer = VAETrainer(config, run, count=count, freeze_encoder=freeze_encoder)
+            trainer.generator.store_settings(run.folder, name="generator")
+            if trainer.discriminator is not None:
+                trainer.discriminator.engine.store_settings(run.folder, name="discriminator")
             data = trainer.data
             videos = subset_videos(data.index) if distributed.is_main() else None
             record = partial(

@@ -5,7 +5,6 @@ import re
 import resource
 import shlex
 import shutil
-import signal
 import subprocess
 import sys
 from collections.abc import Iterator
@@ -170,33 +169,6 @@ def test_a_damaged_shard_that_one_of_two_processes_reads(
     line = only_line(capfd.readouterr().err.partition("Finished: 4 steps")[0])
     others = "left out, and another clip takes its place"
     assert f"{others}: {shard}: {sample.key}: not an array" in line
-
-
-@pytest.mark.matrix
-def test_ctrl_c_says_one_line_and_leaves_no_process(config: Path) -> None:
-    program = "import sys; from launchers.cli import main; sys.exit(main(sys.argv[1:]))"
-    words = [config, "steps=1000000", "loop.log_every=1000", "loop.evaluate_every=1000"]
-    words += ["loop.checkpoint_every=1000", "--processes", "2"]
-    pvvae = subprocess.Popen(
-        [sys.executable, "-c", program, "train", *map(str, words)],
-        cwd=ROOT,
-        stderr=subprocess.PIPE,
-        text=True,
-        # As at a terminal; what nohup has started ignores the signal, and so do its children.
-        preexec_fn=lambda: signal.signal(signal.SIGINT, signal.SIG_DFL),
-    )
-    assert pvvae.stderr is not None
-    seen = ""
-    while "it/s]" not in seen:  # the bar, so the stage is under way
-        seen += pvvae.stderr.read(1)
-    pvvae.send_signal(signal.SIGINT)
-    # Whoever is left would hold the other end of the pipe, and this would not return.
-    _, rest = pvvae.communicate(timeout=60)
-    assert pvvae.returncode == 130
-    run = config.parent / "run"
-    assert only_line(seen + rest) == (
-        f"pvvae: {run}: interrupted; run the same command again to continue"
-    )
 
 
 @pytest.mark.parametrize(

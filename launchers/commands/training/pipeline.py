@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Any
 
 from launchers.arguments import GOES_ON, add_command, add_no_check, add_outdated_choice, given_flags
 from launchers.shipped_configs import announce_successor, config_named, typed_name
+from pvvae.config.deepspeed_file import add_deepspeed_options
 from pvvae.errors import ConfigError, one_line, quoted
 
 if TYPE_CHECKING:
@@ -35,6 +36,9 @@ Every pipeline takes these:
   STAGE.key.path=value  a config key for one stage, such as predictive.steps=1000
   tune=true             measure the fastest options once for each training stage, and use them
   slurm.option=value    with --slurm, an option of sbatch, such as slurm.partition=gpu
+  slurm.image=FILE      with --slurm, the container image in which every job runs
+  slurm.setup=LINES     with --slurm, shell lines such as `module load` that every job runs first
+  deepspeed_config=FILE a DeepSpeed config for the stages that train
   prepare.skip_unreadable=true
                         skip annotation files that cannot be read, instead of stopping
 
@@ -113,6 +117,7 @@ def add(commands: "Commands") -> None:
         "nothing",
     )
     add_no_check(pipeline)
+    add_deepspeed_options(pipeline)
     add_outdated_choice(pipeline, retrain=True)
     pipeline.add_argument(
         "--with-parent", action="store_true", help="end when the calling process does (for make)"

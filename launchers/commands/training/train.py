@@ -9,6 +9,7 @@ from arch.ranges import Count
 from launchers.arguments import GOES_ON, add_command, add_overrides, number
 from launchers.outputs import discard_results
 from launchers.shipped_configs import announce_successor, config_named
+from pvvae.config.deepspeed_file import add_deepspeed_options
 from pvvae.run.declarations import interface_of
 
 if TYPE_CHECKING:
@@ -56,6 +57,7 @@ def add(commands: "Commands") -> None:
         help="the config to run; `pvvae configs` lists them",
     )
     add_overrides(train)
+    add_deepspeed_options(train)
     train.add_argument(
         "--processes",
         type=number(Count),

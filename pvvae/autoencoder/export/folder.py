@@ -220,7 +220,7 @@ def write_graphs(
         if out.exists():
             os.replace(out, before)
         os.replace(partial, out)
-        shutil.rmtree(before, ignore_errors=True)
+        _remove_graphs(before, others_to=out)
     except Exception as error:
         shutil.rmtree(partial, ignore_errors=True)
         raise_if_unwritable(error, out)
@@ -254,3 +254,15 @@ def _tensors(tensors: dict[str, Tensor]) -> list[dict[str, Any]]:
         {"name": name, "shape": list(x.shape), "dtype": str(x.dtype).removeprefix("torch.")}
         for name, x in tensors.items()
     ]
+
+
+def _remove_graphs(folder: Path, *, others_to: Path) -> None:
+    """Delete an earlier export, if there is one, and move the files that the user added to it."""
+    if not (folder / DESCRIPTION).is_file():
+        return
+    described = (folder / DESCRIPTION).read_text(errors="replace")
+    for path in list(folder.iterdir()):
+        is_graph = bool(path.suffix) and f'"{path.name.removesuffix(".data")}"' in described
+        if not (is_graph or (others_to / path.name).exists()):
+            path.rename(others_to / path.name)
+    shutil.rmtree(folder, ignore_errors=True)

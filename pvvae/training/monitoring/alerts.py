@@ -2,6 +2,7 @@
 
 from collections.abc import Callable, Mapping
 from functools import cache
+from typing import Any
 
 from pvvae.errors import ConfigError
 
@@ -89,6 +90,52 @@ def _remedy(lines: list[Mapping[str, float]]) -> str:
     if ranks == {None}:
         return f"Check that no other program uses the device or the cores; {tuning}"
     return f"Check the links between the GPUs (`pvvae doctor`, NCCL_SOCKET_IFNAME); {tuning}"
+
+
+# --- Latents that carry little
+
+FEW_CODES, FEWEST_CODES = 0.05, 16
+"""Few codes are in use if both their share and their perplexity are below these. The share alone is
+also low when a large code book meets small batches. Ours."""
+FEW_CHANNELS = 0.25
+"""The largest share of active channels that gets a warning. Ours."""
+UNUSED_STEPS = 100
+"""Steps for which the latents must carry little, since they may do so as training begins. Ours."""
+
+
+class UnusedLatents:
+    """Warns if few codes or channels stay in use, and again if the run ends like that."""
+
+    def __init__(self) -> None:
+        self._since: int | None = None
+        self._said = False
+
+    def advice(self, means: Mapping[str, Any], *, done: int, is_last: bool) -> str | None:
+        """The warning, if it is due at this log line."""
+        if (finding := _unused(means, done)) is None:
+            self._since = None
+            return None
+        self._since = self._since or done
+        has_lasted = done - self._since >= UNUSED_STEPS and not self._said
+        if not (has_lasted or (is_last and done >= UNUSED_STEPS)):
+            return None
+        self._said = True
+        return finding
+
+
+def _unused(means: Mapping[str, Any], done: int) -> str | None:
+    if means.get("code_usage", 1.0) < FEW_CODES and means["code_perplexity"] < FEWEST_CODES:
+        return (
+            f"only {100 * means['code_usage']:.2g}% of the codes are in use at step {done:,}; "
+            "lower optimizer.lr, or raise optimizer.warmup"
+        )
+    channels = len(means.get("kl_channel", ()))
+    if channels and means["channels_active"] <= FEW_CHANNELS * channels:
+        return (
+            f"only {means['channels_active']} of the {channels} latent channels are in use at step "
+            f"{done:,}; lower objective.weight_kl or optimizer.lr"
+        )
+    return None
 
 
 # --- Networks that have stopped learning

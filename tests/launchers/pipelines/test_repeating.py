@@ -288,6 +288,18 @@ def test_a_deleted_training_outdates_all_that_was_made_from_it():
     assert list(states("predictive.optimizer.lr=3e-4").values()) == ["new", *["outdated"] * 4]
 
 
+@pytest.mark.parametrize("is_moved", [False, True])
+def test_a_copy_without_the_captions_gets_its_own_prepared_data(is_moved):
+    shutil.copytree("videos", "copy")
+    assert not states("videos=copy")
+    for path in list(Path("videos").glob("*/*.mp4")):
+        path.with_suffix(".txt").write_text("a square")
+    assert run() == 0
+    if is_moved:
+        shutil.rmtree("videos")
+    assert states("videos=copy")["data prepare"] == "new"
+
+
 def test_moved_videos_continue_and_other_videos_or_options_do_not():
     Path("videos").rename("elsewhere")
     assert not states("videos=elsewhere")

@@ -2,6 +2,7 @@
 
 import os
 import shutil
+from contextlib import chdir
 from pathlib import Path
 
 import pytest
@@ -12,7 +13,7 @@ from launchers import cli
 from launchers.status import unneeded
 from pvvae.files import write_json, write_text
 from pvvae.run import optimizer_states
-from pvvae.run.checkpoints import damage
+from pvvae.run.checkpoints import abandon_after, damage, next_abandoned
 from pvvae.run.fingerprints import fingerprint
 from pvvae.run.fragments import Fragment, FragmentReader, write_fragments
 from pvvae.run.inputs import keep_inputs
@@ -147,3 +148,35 @@ def test_a_checkpoint_is_whole_at_every_moment_of_its_rewriting(free, monkeypatc
 
     monkeypatch.setattr(optimizer_states, "write_json", checked)
     assert "Freed" in free() and seen == {(None, before)}
+
+
+@pytest.mark.parametrize("name", ["vae", "baseline"])
+def test_another_projects_run_and_a_linked_checkpoint_stay(free, name, tmp_path):
+    (tmp_path / "other").mkdir()
+    with chdir("other"):
+        train(RUN)
+        aside = set_aside(RUN).absolute()
+        train(RUN)
+    train("runs/a/own")
+    RUN.with_name(name).symlink_to(tmp_path / "other" / RUN)
+    Path("runs/chosen").symlink_to("a/own/checkpoints/step_00000001")
+    said = free()
+    assert f"it links to {tmp_path / 'other' / RUN}" in said and "runs/chosen links to it" in said
+    set_aside(RUN.with_name(name))
+    free()
+    assert ("other" / FIRST).exists() and aside.exists() and Path("runs/chosen").exists()
+
+
+def test_our_own_folders_do_not_keep_a_replaced_run(free):
+    train(RUN)
+    write_text(RUN / "nearest/0.npy", "")
+    abandon_after(RUN / "checkpoints", 1, into=next_abandoned(RUN / "checkpoints"))
+    aside = set_aside(RUN)
+    train(RUN)
+    assert "may be your own" not in free() and not aside.exists()
+
+
+def test_files_with_other_hard_links_are_not_rewritten(free):
+    train(RUN, steps=[2])
+    shutil.copytree(RUN, "backup", copy_function=os.link)
+    assert "would free nothing" in (said := free()) and "nothing to delete" in said

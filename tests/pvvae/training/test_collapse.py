@@ -10,10 +10,17 @@ import torch
 from launchers.status.runs import status_of
 from pvvae.errors import ConfigError
 from pvvae.run.declarations import STOPS_COLLAPSE, read_provenance
-from pvvae.run.folder import checkpoint_folders, is_finished, read_metrics, step_of_folder
+from pvvae.run.folder import (
+    abandoned_folders,
+    checkpoint_folders,
+    is_finished,
+    read_metrics,
+    step_of_folder,
+)
 from pvvae.run.run import Run, RunConfig
 from pvvae.training.collapse import CollapseDetector
 from pvvae.training.loop import LoopConfig, run_loop
+from pvvae.training.monitoring.alerts import UnusedLatents
 from pvvae.training.monitoring.monitor import MonitorConfig
 from tests.processes import ROOT
 from tests.pvvae.training.scripted import KilledError, Scripted
@@ -106,6 +113,132 @@ def test_the_advice_follows_the_signs(before, after, key):
     assert key in detector.judge(200, after).advice
 
 
+def follow(held_out, train=None, *, steps=50_000, every=1000, **options):
+    """The verdicts on curves that are functions of the step, with a log line every 50 steps."""
+    detector, found = CollapseDetector(**options), {}
+    for step in range(0, steps + 1, 50):
+        detector.add(step, (train or held_out)(step))
+        if step % every == 0:
+            found[step] = detector.judge(step, held_out(step))
+    return found
+
+
+def stopped_at(found):
+    ends = [max(found)] * found[max(found)].is_clear
+    return min([*ends, *(step for step, one in found.items() if one.lasts)], default=None)
+
+
+def noisy(line, curve, spread, seed):
+    chance = random.Random(seed)
+    return lambda step: line(curve(step) + chance.gauss(0, spread))
+
+
+@pytest.mark.parametrize("gain", ["prediction_ratio", "lpips", "kl", "training"])
+@pytest.mark.parametrize(
+    "psnr", [[33, 26.7, 24.8, 26.9, 27, 30], [33, 25, 24, 24, 24, 24], [33, 33.2, 26, 25, 25, 25]]
+)
+def test_fine_tuning_under_a_new_objective_is_warned_and_goes_on(psnr, gain):
+    def held_out(step):
+        return vae(psnr[step // 100]) | {gain: [6.6, 5.0, 3.0, 2.1, 1.5, 1.1][step // 100]}
+
+    def train(step):
+        return vae(20 + step / 100 * (gain == "training"))
+
+    found = follow(held_out, train, steps=500, every=100)
+    # A KL term that falls only after a healthy start is a posterior collapse.
+    assert bool(stopped_at(found)) == (gain == "kl" and psnr[1] > psnr[0])
+    assert found[200].finding
+
+
+@pytest.mark.parametrize("spread", [0.3, 1.0])
+@pytest.mark.parametrize(("cost", "length"), [(3.5, 1), (3.5, 10_000), (8, 45_000)])
+def test_a_noisy_gan_and_a_slow_drift_are_never_rolled_back(cost, length, spread):
+    def psnr(step):
+        return 32 - cost * min(max(step - 5000, 0) / length, 1)
+
+    for seed in range(20):
+        found = follow(noisy(vae, psnr, spread, seed), gan_start=5000)
+        assert stopped_at(found) is None, seed
+        assert cost < 8 or any(one.doubt for one in found.values())
+
+
+def test_a_collapse_after_a_drift_returns_only_to_just_before_it():
+    found = follow(noisy(vae, lambda s: 32 - s / 8000 if s <= 40_000 else 17, 0.3, 0))
+    assert stopped_at(found) == 43_000 and found[43_000].healthy_step == 40_000
+
+
+def test_a_drift_into_ruin_fails_without_a_retry():
+    found = follow(lambda step: vae(32 - step / 2000))
+    assert stopped_at(found) == 37_000 and not found[37_000].can_retry
+
+
+@pytest.mark.parametrize("every", [1000, 5000])
+@pytest.mark.parametrize(
+    ("line", "scores"), [(vae, (10, 24, 11.5)), (latte, (2, 1.1, 2)), (latte, (2, 1.5, 1.97))]
+)
+def test_a_collapse_before_the_first_validation_is_noticed(line, scores, every):
+    found = follow(lambda step: line(scores[(step > 0) + (step >= 800)]), every=every)
+    assert stopped_at(found) == 3 * every
+
+
+def test_only_a_long_run_fails_for_learning_nothing():
+    flat = noisy(vae, lambda step: 11, 0.1, 0)
+    assert stopped_at(follow(flat)) == 3000
+    assert stopped_at(follow(flat, warmup=10_000)) == 11_000
+    short = follow(flat, steps=500, every=100)
+    assert stopped_at(short) is None and "at step 0" in short[500].finding
+    for healthy in (
+        follow(flat, lambda step: vae(25)),  # the EMA lags
+        follow(lambda step: latte(2), lambda step: latte(1.4)),
+        follow(lambda step: vae(30)),
+        follow(lambda step: latte(1.2)),
+        follow(lambda step: latte(6), pretrained=True),
+    ):
+        assert not any(one.finding for one in healthy.values())
+
+
+def test_lpips_counts_and_flat_frames_do_not():
+    found = follow(lambda s: vae(30) | {"lpips": 0.05} if s < 9000 else vae(28) | {"lpips": 0.25})
+    assert stopped_at(found) == 11_000 and "LPIPS is 0.25" in found[9000].finding
+    found = follow(
+        lambda s: vae(36 - 6 * (s > 9000)) | {"psnr_nontrivial": 28.0}, lambda s: vae(28)
+    )
+    assert not any(one.finding for one in found.values())
+
+
+def test_one_lucky_validation_sets_no_standard():
+    curve = noisy(vae, lambda step: 30 + 6 * (step == 9000), 0.3, 0)
+    assert not any(one.finding for one in follow(curve).values())
+
+
+@pytest.mark.parametrize("ema_steps", [1, 10_000])
+def test_a_denoisers_collapse_does_not_pass_as_overfitting(ema_steps):
+    def held_out(step):
+        collapsed = min(max(step - 220_000, 0) / ema_steps, 1)
+        return latte((1 + abs(step - 60_000) / 400_000) * (1 + 2 * collapsed))
+
+    train = noisy(latte, lambda s: (1.1 - s / 400_000) * (1.35 if s > 220_000 else 1), 0.005, 0)
+    found = follow(held_out, train, steps=250_000)
+    assert found[220_000].overfits and stopped_at(found) == 223_000
+    assert found[223_000].healthy_step == 220_000
+
+
+@pytest.mark.parametrize(
+    ("means", "said"),
+    [
+        ({"code_usage": 0.008, "code_perplexity": 3.0}, "0.8% of the codes"),
+        ({"kl_channel": [0.0] * 8, "channels_active": 0}, "0 of the 8 latent channels"),
+        ({"code_usage": 0.328, "code_perplexity": 90.0}, None),
+        ({"code_usage": 0.004, "code_perplexity": 200.0}, None),
+        ({"kl_channel": [1.0] * 8, "channels_active": 6}, None),
+    ],
+)
+def test_few_codes_or_channels_get_a_line(means, said):
+    unused = UnusedLatents()
+    lines = [unused.advice(means, done=n, is_last=n == 400) for n in range(20, 401, 20)]
+    assert [said in line for line in lines if line] == [True, True] * bool(said)
+
+
 class Collapsing(Scripted):
     """Loses a little PSNR with each step, and most of it after step ``at`` of the first tries."""
 
@@ -139,6 +272,13 @@ def test_a_run_warns_at_once_and_returns_to_its_last_healthy_checkpoint(tmp_path
     assert "PSNR is 11.0 dB at step 40, against 30.0 dB" in capsys.readouterr().err
     assert min(line["psnr"] for line in read_metrics(tmp_path, "held_out")) > 29
     assert list(map(step_of_folder, checkpoint_folders(tmp_path / "checkpoints"))) == [10, 80]
+
+
+def test_a_rollback_keeps_the_weights_and_the_log_that_it_abandons(tmp_path):
+    train(tmp_path, Collapsing(tries=2))
+    kept = abandoned_folders(tmp_path / "checkpoints")
+    assert [(path / "weights").read_text() for path in kept] == ["50", "60"] * 2
+    assert read_metrics(kept[0].parent, "held_out")[-1]["psnr"] == 11
 
 
 def test_a_run_does_not_finish_on_a_collapse_at_its_last_step(tmp_path):
