@@ -17,7 +17,7 @@ WORKERS ?= 2
 
 .PHONY: demo train quickstart test test-slow test-all matrix matrix-core remote slurm slurm-core browser browser-core
 .PHONY: fake-gpu fake-gpu-core fake-gpu-setup fake-gpu-compiled fake-gpu-kernels
-.PHONY: durations soak fuzz check docs format setup clean
+.PHONY: environments environments-core durations soak fuzz check docs format setup clean
 .DELETE_ON_ERROR:
 
 demo: $(READY)
@@ -132,6 +132,18 @@ browser: $(READY)
 	@command -v chromium google-chrome >/dev/null || apt-get install -y -qq chromium >/dev/null
 	@$(BIN)/python -c "import playwright" 2>/dev/null || $(BIN)/pip install -q playwright==1.66.1
 	@$(BIN)/pytest -m browser $(PAGES) tests/pvvae/workflows/report/test_in_browser.py
+
+# The quick tests and the overfitting test outside the locked environment, with the newest and the oldest packages
+# that setup.py allows. It takes about two hours, and each environment is removed once it has passed.
+PYTHONS ?= 3.11 3.12 3.13
+environments: $(READY)
+	@for version in $(PYTHONS); do for kind in newest oldest; do \
+		bash tools/environments.sh $$kind $$version && rm -rf .environments/$$kind-$$version || exit 1; \
+	done; done
+
+# CI reads and writes video with unlocked packages on the newest Python.
+environments-core:
+	@bash tools/environments.sh video $(lastword $(PYTHONS))
 
 # Kills a run fifty times. It takes long, and continues where it was stopped.
 soak: $(READY)

@@ -43,9 +43,9 @@ setup(
         "opencv-python-headless>=4.5.5",  # optical flow (pvvae analyze)
         "packaging>=20",
         "pillow>=11.3",  # reads AVIF
-        "safetensors>=0.3",
+        "safetensors>=0.3.2",
         "scipy>=1.9.2",
-        "shtab>=1.5",
+        "shtab>=1.9",  # completes in fish
         "tqdm>=4.60",
     ],
     extras_require={

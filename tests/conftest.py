@@ -14,7 +14,7 @@ import torch
 from pvvae import addresses
 from pvvae.run.processes import follow_lifeline
 from tests.processes import ROOT, collect_garbage_seldom, forget_power_loss
-from tests.tiers import Durations, unit_of
+from tests.tiers import Durations, WithoutExtras, unit_of
 from tests.toy_clips import pack_toy_clips
 from tests.web_server import Server
 
@@ -66,12 +66,15 @@ def _torchs_own_linear() -> Iterator[None]:
 
 def pytest_addoption(parser: pytest.Parser) -> None:
     parser.addoption("--tier", choices=("quick", "slow"), help="see tests/tiers.py; default: both")
+    parser.addoption("--without-extras", action="store_true", help="skip what needs an extra")
     parser.addoption("--store-durations", action="store_true", help="update tests/durations.json")
 
 
 def pytest_configure(config: pytest.Config) -> None:
     if config.getoption("store_durations") and not hasattr(config, "workerinput"):
         config.pluginmanager.register(DURATIONS)
+    if config.getoption("without_extras"):
+        config.pluginmanager.register(WithoutExtras())
 
 
 def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool | None:

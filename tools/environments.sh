@@ -59,7 +59,7 @@ test_step() {
         "$home/bin/python" -m pytest --confcutdir tests/pvvae/data tests/pvvae/data/video \
             --ignore tests/pvvae/data/video/test_conversion.py --ignore tests/pvvae/data/video/test_video.py
     else
-        "$home/bin/python" -m pytest --tier quick
+        "$home/bin/python" -m pytest --tier quick --without-extras
     fi
 }
 

@@ -403,7 +403,8 @@ def block_mask(mask: IntervalMask | PrefixMask, queries: int, device: torch.devi
     begin, end = mask.bounds(queries) if isinstance(mask, PrefixMask) else mask.bounds(device)
 
     def sees(clip: Tensor, head: Tensor, query: Tensor, key: Tensor) -> Tensor:
-        row = clip if len(begin) > 1 else 0
+        # torch 2.10 cannot index with an integer beside a tensor here.
+        row = clip if len(begin) > 1 else torch.zeros_like(clip)
         return (begin[row, query] <= key) & (key < end[row, query])
 
     clips = len(begin) if len(begin) > 1 else None

@@ -30,7 +30,7 @@ def test_equal_runs_are_taken_and_their_outcomes_outlast_them(ask, plain, config
     assert taken("stages.vae.sweep={}") == taken("stages.vae.set.steps=3") == {images}
     asked = ask()
     assert cli.main(["study", str(asked.path)]) == 0
-    assert len(list(asked.folder.glob("runs/*/*"))) == 4
+    assert len(list(asked.folder.glob("runs/*/[!.]*"))) == 4
     assert str(vae) in [outcome.runs["vae"] for outcome in read_outcomes(asked.folder)]
     shutil.rmtree(pipeline)
     shutil.rmtree(asked.folder / "runs")

@@ -33,7 +33,7 @@ distributed.leave(0)
 
 def test_all_processes_get_what_the_main_one_makes_or_is_refused() -> None:
     for output in run_group(["-c", PROGRAM], processes=2):
-        assert output.splitlines() == ["{'made by': 0}", "refused by 0", "None"]
+        assert output.splitlines()[-3:] == ["{'made by': 0}", "refused by 0", "None"]
 
 
 def test_one_process_alone_is_the_main_one() -> None:

@@ -58,7 +58,7 @@ def test_a_new_run_folder_says_what_it_is(folder: Path) -> None:
         "steps": 10,
     }
     facts = json.loads((folder / "provenance.json").read_text())
-    origin = {"command", "commit", "packages", "processes", "python", "started"}
+    origin = {"command", "commit", "folder", "packages", "processes", "python", "started"}
     assert set(facts) == origin | {"format_version", "pvvae_version", "stops_collapse"}
 
 

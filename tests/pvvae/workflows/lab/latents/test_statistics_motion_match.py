@@ -28,7 +28,7 @@ def test_correlations_are_those_of_scipy() -> None:
     change = (z[:, 1:] - z[:, :-1]).norm(dim=0).flatten().numpy()
     for name, values in (("activation", strength), ("change", change)):
         for kind, other in (("pearson", pearsonr), ("spearman", spearmanr)):
-            expected = other(values, motion.flatten().numpy()).statistic
+            expected = other(values, motion.flatten().numpy())[0]
             assert found[f"{name}_{kind}"] == pytest.approx(expected, rel=1e-5)
 
 

@@ -32,8 +32,8 @@ def test_pooled_correlations_are_those_of_scipy():
     found = predictor(some, "number")
     assert found is not None
     x, y = [run.numbers["number"] for run in some], np.log([run.quality for run in some])
-    assert found.pooled_pearson.value == pytest.approx(stats.pearsonr(x, y).statistic)
-    assert found.pooled_spearman.value == pytest.approx(stats.spearmanr(x, y).statistic)
+    assert found.pooled_pearson.value == pytest.approx(stats.pearsonr(x, y)[0])
+    assert found.pooled_spearman.value == pytest.approx(stats.spearmanr(x, y)[0])
 
 
 def test_a_line_is_predicted_whole_within_blocks_and_from_other_studies():

@@ -20,7 +20,7 @@ def test_correlations_and_the_line_are_those_of_scipy():
     assert found is not None
     line = stats.linregress(x, y)
     assert found.pearson.value == pytest.approx(line.rvalue)
-    assert found.spearman.value == pytest.approx(stats.spearmanr(x, y).statistic)
+    assert found.spearman.value == pytest.approx(stats.spearmanr(x, y)[0])
     assert (found.slope, found.intercept) == pytest.approx((line.slope, line.intercept))
     assert found.line == pytest.approx(line.intercept + line.slope * found.places)
 
