@@ -200,6 +200,17 @@ class BackboneConfig(_AnywhereAlias, ABC):
         """The config that ``source`` must equal to be widened to this one; or raise ValueError."""
         return replace(self, latent_channels=source.latent_channels)
 
+    def can_start_from(self, source: "BackboneConfig", *, same_latents: bool) -> bool:
+        """Whether ``init`` may name this other network, whose layers of the same name are copied.
+
+        With ``same_latents``, the encoder must compute exactly what that of ``source`` does.
+        """
+        return False
+
+    def with_windows(self, size: tuple[int, int]) -> "BackboneConfig":
+        """The config of this network after :meth:`Backbone.use_windows`; or raise ValueError."""
+        raise ValueError(f"the backbone {self.name} has no attention in windows; use tiles")
+
     def from_single_file(self, tensors: Mapping[str, Tensor], *, where: Path) -> dict[str, Tensor]:
         """Convert tensors of Wan's single file to this network's weights, or raise ValueError."""
         raise ValueError(f"{where}: holds Wan's VAE, not a {self.name}; name it as teacher instead")
@@ -254,11 +265,21 @@ class Backbone(Shareable, ABC):
     """Whether a run without ``init`` is initialised with :meth:`fitted_weights`."""
     attends_globally: bool = False
     """Whether its tokens attend by position to the whole frame, as a Transformer's do."""
+    spatial_window: tuple[int, int] | None = None
+    """The height and width, in pixels, to which that attention is limited, if it is."""
 
     @property
     def needs_tiles(self) -> bool:
         """Whether it can fail on frames larger than its training crops, unless they are tiled."""
-        return self.attends_globally
+        return self.attends_globally and self.spatial_window is None
+
+    def use_windows(self, size: int | tuple[int, int]) -> None:
+        """Limit attention to windows of this many pixels, so that large frames need no tiles.
+
+        Raises:
+            ValueError: by default, and for a size that is not a whole number of cells.
+        """
+        raise ValueError(f"{type(self).__name__} has no attention in windows; use tiles")
 
     def fitted_weights(self, clips: list[Tensor]) -> dict[str, Tensor]:
         """Initial values of some parameters, fitted to batches (B, 3, T, H, W) on the CPU."""

@@ -66,6 +66,8 @@ class RAEConfig(ViTConfig):
 class RAE(ViT):
     """The paper's Transformer, with :class:`Projector` as its encoder."""
 
+    needs_tiles = True  # windows do not reach the frozen encoder
+
     def __init__(self, config: RAEConfig) -> None:
         projector = Projector(config)
         super().__init__(config, encoder=projector)

@@ -4,14 +4,16 @@ Source: "Video Generation with Predictive Latents", section 5 and Table 7: a pla
 4 x 16 x 16 patches, encoder and decoder of 12 layers each, 16 heads of 128, pixel-shuffle output.
 The paper does not say how the first frame becomes a group, nor whether attention is causal; both
 choices here are ours, and ``attention`` offers the two readings of the second.
+
+The keys ``spatial_window`` and ``head`` are our additions, and the backbone ``vit_plus`` has both.
 """
 
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from typing import Any, Literal
 
 import torch
-from einops import rearrange, reduce
+from einops import rearrange
 from torch import Tensor, nn
 
 from arch.interface import (
@@ -25,11 +27,12 @@ from arch.interface import (
 )
 from arch.latents import INITIAL_LOGVAR, repeat_first
 from arch.layers.attention import Call, explained
+from arch.layers.cell_head import BlendedSquares, CellMixer, join_groups, repeat_first_rows
 from arch.layers.patches import PatchCosines
 from arch.layers.streaming import Past, Stream, check_chunk
 from arch.layers.token_group import TokenGroup, check_heads
 from arch.layers.trunk import SelfAttention, TransformerStack, TrunkConfig, linear
-from arch.ranges import Cells, Depth
+from arch.ranges import Cells, Depth, Pixels
 from arch.registry import register
 
 COSINES_LOGVAR = -7.0
@@ -58,6 +61,16 @@ class ViTConfig(WithBottleneck, BackboneConfig, TrunkConfig):
     cosines a fresh network rebuilds a clip already, as well as its latent's channels can hold it,
     and training goes on from there."""
 
+    spatial_window: Pixels | tuple[Pixels, Pixels] | None = field(
+        default=None, metadata={"omit_default": True}
+    )
+    """Side in pixels, or [height, width], of the window that a token attends to; null is the whole
+    frame, as in the paper. If it is no larger than the training crops, no frame needs tiles."""
+
+    head: Literal["linear", "cells"] = field(default="linear", metadata={"omit_default": True})
+    """The decoder's last layers: ``linear`` is the paper's pixel shuffle, and ``cells`` is our head
+    without seams."""
+
     def __post_init__(self) -> None:
         """Check that patches are square, in addition to the checks of :class:`TrunkConfig`.
 
@@ -67,6 +80,10 @@ class ViTConfig(WithBottleneck, BackboneConfig, TrunkConfig):
         super().__post_init__()
         if self.patch[1] != self.patch[2]:
             raise ValueError(f"patch: height and width must be equal, got {self.patch}")
+        if self.spatial_window is not None:
+            _in_tokens(self.spatial_window, patch=self.patch[1])
+        if self.head == "cells" and self.patch_values is not None:
+            raise ValueError("head: cells paints pixels, and no cosines; set patch_values to null")
         most = min(self.width - 1, 3 * _pixels(self.patch))
         if self.patch_values == "cosines" and self.latent_channels > most:
             raise ValueError(
@@ -82,8 +99,31 @@ class ViTConfig(WithBottleneck, BackboneConfig, TrunkConfig):
     def portable(self) -> "ViTConfig":
         return replace(self, attention_backend="auto")
 
+    def with_windows(self, size: tuple[int, int]) -> "ViTConfig":
+        return replace(self, spatial_window=size)
+
+    def can_start_from(self, source: BackboneConfig, *, same_latents: bool) -> bool:
+        """A trained Transformer can get another head, and other windows if its encoder trains."""
+        is_same_kind = source.name == self.name or {source.name, self.name} == {"vit", "vit_plus"}
+        free = dict.fromkeys(
+            ["attention_backend", "head", *["spatial_window"] * (not same_latents)]
+        )
+        return is_same_kind and vars(source) | free == vars(self) | free
+
     def build(self) -> "ViT":
         return ViT(self)
+
+
+@register(BackboneConfig, "vit_plus")
+@dataclass(frozen=True, kw_only=True)
+class ViTPlusConfig(ViTConfig):
+    """Our design: the Transformer with attention in spatial windows, and a head without seams."""
+
+    spatial_window: Pixels | tuple[Pixels, Pixels] | None = field()
+    """Side in pixels, or [height, width], of the window that a token attends to."""
+
+    head: Literal["linear", "cells"] = "cells"
+    """The decoder's last layers, as for ``vit``."""
 
 
 class ViT(Backbone):
@@ -107,6 +147,8 @@ class ViT(Backbone):
         self.backend = config.attention_backend
         self.encoder: Encoder = encoder or Encoder(config)
         self.decoder: Decoder = Decoder(config)
+        if config.spatial_window is not None:
+            self.use_windows(config.spatial_window)
 
     @property
     def head(self) -> nn.Module:  # type: ignore[override]
@@ -164,6 +206,13 @@ class ViT(Backbone):
         for module in self.modules():
             if isinstance(module, TransformerStack | SelfAttention):
                 module.window = min(groups, module.window or groups)
+
+    def use_windows(self, size: int | tuple[int, int]) -> None:
+        h, w = _in_tokens(size, patch=self.stride.space)
+        self.spatial_window = h * self.stride.space, w * self.stride.space
+        for module in self.modules():
+            if isinstance(module, TransformerStack):
+                module.spatial_window = h, w
 
     def attention_used(self, device: torch.device, dtype: torch.dtype) -> str:
         return explained(self.backend, Call.on(device, dtype, self.head_dim, learns=True))
@@ -235,23 +284,32 @@ class Decoder(Stream, nn.Module):
         self.trunk = TransformerStack(
             config, blocks=config.decoder_blocks, has_norm=cosines is None
         )
-        self.head = PixelShuffle(config.width, patch=config.patch, cosines=cosines)
+        self.head: PixelShuffle | BlendedSquares
+        if config.head == "cells":
+            self.cells = cells = CellMixer(config.width, patch=config.patch[1])
+            self.head = BlendedSquares(cells.channels, frames=config.patch[0], side=cells.side)
+        else:
+            self.head = PixelShuffle(config.width, patch=config.patch, cosines=cosines)
         if cosines is not None:
             _pass_on(self.embed)
 
     def forward(self, z: Tensor) -> Tensor:
-        out: Tensor = self.head(self.trunk(self._embed(z), None))
+        out: Tensor = self.head(self._for_head(self.trunk(self._embed(z), None)))
         return out
 
     def packed(self, latents: Sequence[Tensor]) -> list[Tensor]:
         """Decode batches of latents of different sizes to pixels, in one pass."""
         tokens = self.trunk.packed([self._embed(z) for z in latents])
-        return [self.head(part) for part in tokens]
+        return [self.head(self._for_head(part)) for part in tokens]
 
     def stream(self, z: Tensor, past: Past | None = None) -> tuple[Tensor, Past]:
         first = past is None
         tokens, past = self.trunk.stream(self._embed(z), past)
-        return self.head(tokens, first=first), past
+        return self.head(self._for_head(tokens), first=first), past
+
+    def _for_head(self, tokens: Tensor) -> Tensor:
+        out: Tensor = self.cells(tokens) if isinstance(self.head, BlendedSquares) else tokens
+        return out
 
     def _embed(self, z: Tensor) -> Tensor:
         tokens: Tensor = self.embed(rearrange(z, "b c t h w -> b t h w c"))
@@ -274,8 +332,7 @@ class PixelShuffle(nn.Module):
         self.cosines = cosines
         self.linear = linear(width, 3 * _pixels(patch) if cosines is None else len(cosines.back))
         if cosines is None:
-            frames = rearrange(self.linear.weight.data, "(r pixels) d -> r pixels d", r=patch[0])
-            frames.copy_(frames[:1].clone().expand_as(frames))
+            repeat_first_rows(self.linear.weight, times=patch[0])
         else:
             _pass_on(self.linear, has_constant=False)
 
@@ -285,9 +342,15 @@ class PixelShuffle(nn.Module):
         patches = self.linear(tokens)
         patches = patches if self.cosines is None else self.cosines.inverse(patches)
         x = rearrange(patches, "b t h w (r p q c) -> b c t r (h p) (w q)", r=r, p=p, q=q)
-        frame = reduce(x[:, :, :1], "b c t r h w -> b c t h w", "mean") if first else x[:, :, :0, 0]
-        rest = x[:, :, 1:] if first else x
-        return torch.cat([frame, rearrange(rest, "b c t r h w -> b c (t r) h w")], dim=2)
+        return join_groups(x, first=first)
+
+
+def _in_tokens(window: int | tuple[int, int], *, patch: int) -> tuple[int, int]:
+    """The height and width of a window in tokens; ValueError unless they are whole numbers."""
+    height, width = (window, window) if isinstance(window, int) else window
+    if height % patch or width % patch or min(height, width) < patch:
+        raise ValueError(f"spatial_window: must be a multiple of the patch, {patch}, got {window}")
+    return height // patch, width // patch
 
 
 def _cosines(config: ViTConfig) -> PatchCosines | None:

@@ -1,4 +1,4 @@
-"""The options ``--tile``, ``--overlap`` and ``--no-tiles``, which several commands share."""
+"""The options ``--tile``, ``--overlap``, ``--no-tiles`` and ``--windows`` of several commands."""
 
 import argparse
 from typing import TYPE_CHECKING
@@ -8,7 +8,7 @@ from launchers.arguments import number
 from launchers.memory_budget import (
     room,
 )
-from pvvae.errors import ConfigError
+from pvvae.errors import ConfigError, said_of
 
 if TYPE_CHECKING:
     from pvvae.autoencoder.tiling import Tiling
@@ -26,6 +26,11 @@ def add_tiles(command: argparse.ArgumentParser, *, default: str) -> None:
         help=f"tile size, such as 256, or height and width, such as 256x448; default: {default}",
     )
     choice.add_argument("--no-tiles", action="store_true", help="process whole frames")
+    choice.add_argument(
+        "--windows",
+        action="store_true",
+        help="let a Transformer attend in windows of its training size, which is faster than tiles",
+    )
     command.add_argument(
         "--overlap",
         type=number(Number),
@@ -66,12 +71,16 @@ def chosen_tiling(
         size_in_words,
         size_warning,
         trained_tiling,
+        trained_window,
         unknown_size,
     )
     from pvvae.data.video.video import iterate_video
     from pvvae.run.progress import say
 
     backbone = vae.backbone
+    if vars(arguments).get("windows"):
+        with said_of("--windows"):
+            backbone.use_windows(trained_window(backbone, sizes))
     stride, size, overlap = backbone.stride.space, arguments.tile, arguments.overlap
     for option, value in (*(("--tile", side) for side in size or ()), ("--overlap", overlap or 0)):
         if value % stride:
@@ -102,6 +111,8 @@ def chosen_tiling(
         )
     elif backbone.needs_tiles and not sizes:
         say(f"{arguments.run}: {unknown_size(remedy='give that size as --tile')}")
+    elif not backbone.needs_tiles and (warning := size_warning(backbone, sizes, frame, remedy="")):
+        say(f"{arguments.run}: {warning}")
     return tiling
 
 

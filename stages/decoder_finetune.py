@@ -43,6 +43,10 @@ class Config(VAETrainingConfig):
                 "file of weights (init=RUN)"
             )
 
+    @property
+    def keeps_latents(self) -> bool:
+        return True
+
     def inherited(self) -> dict[str, Any] | None:
         if self.teacher is not None:
             return teacher_facts(self.teacher)

@@ -78,7 +78,8 @@ class Config(ClipRate, EncodedClips):
     """Clips encoded at once."""
     tile: TileKey = field(default=None, metadata={"omit_default": True})
     """Encode in tiles of this many pixels, which saves memory and changes the latents. ``trained``
-    takes the size of a Transformer's training crops; null encodes whole frames."""
+    takes the size of a Transformer's training crops, and ``windows`` attends in windows of that
+    size instead; null encodes whole frames."""
     workers: Workers | None = None
     """Video decoding workers per process; null decodes in the process itself."""
     max_unusable: Share | None = None

@@ -103,7 +103,8 @@ class Config(RunConfig):
     """Frame width in pixels; null is the training width."""
     tile: TileKey = field(default=None, metadata={"omit_default": True})
     """Decode in tiles of this many pixels. ``trained`` takes the size of a Transformer VAE's
-    training crops; null decodes whole frames."""
+    training crops, and ``windows`` attends in windows of that size instead; null decodes
+    whole frames."""
     known: Number = 0
     """Number of latent frames that each window takes from the previous one in an autoregressive
     rollout; 0 generates the whole video at once. The windows have the training length, and a

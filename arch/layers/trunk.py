@@ -7,11 +7,12 @@ from typing import Annotated, Literal
 
 import torch
 import torch.nn.functional as F
-from einops import rearrange
+from einops import rearrange, repeat
 from torch import Tensor, nn
 
 from arch import ranges
 from arch.layers.attention import Backend, Interval, IntervalMask, Mask, PrefixMask, attention
+from arch.layers.attention.windows import WindowMask, Windows
 from arch.layers.devices import EPS, Linear, RMSNorm
 from arch.layers.parameters import fused, normal_
 from arch.layers.streaming import Past, Stream
@@ -138,6 +139,9 @@ class TransformerStack(Stream, nn.Module):
     Without that norm, the stack is the identity at initialization.
     """
 
+    spatial_window: tuple[int, int] | None = None
+    """The height and width, in tokens, of what a token attends to; None is the whole frame."""
+
     def __init__(self, config: TrunkConfig, *, blocks: int, has_norm: bool = True) -> None:
         super().__init__()
         self.head_dim = config.width // config.heads
@@ -151,11 +155,16 @@ class TransformerStack(Stream, nn.Module):
     def forward(self, x: Tensor, observed: Tensor | None) -> Tensor:
         """Run the blocks. Full attention sees only each clip's first ``observed`` (B,) groups."""
         grid = t, h, w = x.shape[1], x.shape[2], x.shape[3]
-        mask: Mask = None
-        if observed is not None:
-            mask = PrefixMask.of(observed * (h * w), keys=t * h * w)
+        windows = self._windows(x)
+        (count, keys), queries = (1, h * w), None
+        if windows is not None:
+            (count, keys), queries = windows.keys.shape, windows.queries.shape[1]
+        within: Mask = None
         if self.causal:
-            mask = self._runs(grid, t)
+            within = IntervalMask.block_causal(t, size=keys, window=self.window, queries=queries)
+        elif observed is not None:
+            within = PrefixMask.of(repeat(observed * keys, "b -> (b n)", n=count), keys=t * keys)
+        mask = within if windows is None else WindowMask(windows, within)
         angle = self._angle(grid, x.device)
         tokens = self._through(rearrange(x, "b t h w d -> b (t h w) d"), angle, mask)
         return rearrange(tokens, "b (t h w) d -> b t h w d", t=t, h=h, w=w)
@@ -175,9 +184,12 @@ class TransformerStack(Stream, nn.Module):
         start, memories = (0, (None,) * len(self.blocks)) if past is None else past
         angle = self._angle((t, h, w), x.device, start=start)
         tokens, kept = rearrange(x, "b t h w d -> b (t h w) d"), []
+        windows = self._windows(x)
+        # A plugin's block may override the method without this argument.
+        local = {} if windows is None else {"windows": windows}
         for block, memory in zip(self.blocks, memories, strict=True):
             assert isinstance(block, TransformerBlock)
-            tokens, memory = block.stream(tokens, angle, groups=t, past=memory)
+            tokens, memory = block.stream(tokens, angle, groups=t, past=memory, **local)
             kept.append(memory)
         tokens = rearrange(self.norm(tokens), "b (t h w) d -> b t h w d", t=t, h=h, w=w)
         return tokens, (start + t, tuple(kept))
@@ -191,6 +203,10 @@ class TransformerStack(Stream, nn.Module):
             batches: (B, t, h, w, D) each; sizes may differ between batches.
             observed: for each batch (B,), as in :meth:`forward`; read from the device.
         """
+        if any(self._windows(x) is not None for x in batches):  # their windows fill a batch anyway
+            return [
+                self(x, None if observed is None else observed[i]) for i, x in enumerate(batches)
+            ]
         angles, runs = [], []
         for index, x in enumerate(batches):
             grid = t, _, _ = x.shape[1], x.shape[2], x.shape[3]
@@ -201,6 +217,13 @@ class TransformerStack(Stream, nn.Module):
             self._through(pack(batches), torch.cat(angles), IntervalMask.packed(runs)), batches
         )
 
+    def _windows(self, x: Tensor) -> Windows | None:
+        """The windows of tokens (B, t, h, w, D); None if one holds the whole frame."""
+        size, frame = self.spatial_window, (x.shape[2], x.shape[3])
+        if size is None or (frame[0] <= size[0] and frame[1] <= size[1]):
+            return None
+        return Windows.of(frame, size, x.device)
+
     def _runs(self, grid: tuple[int, int, int], observed: int) -> IntervalMask:
         """One clip's attention mask. If causal, observed tokens never see unobserved ones."""
         t, h, w = grid
@@ -208,7 +231,7 @@ class TransformerStack(Stream, nn.Module):
             return IntervalMask.block_causal(t, size=h * w, window=self.window)
         return IntervalMask((Interval(t * h * w, 0, observed * h * w),), keys=t * h * w)
 
-    def _through(self, tokens: Tensor, angle: Tensor, mask: Mask) -> Tensor:
+    def _through(self, tokens: Tensor, angle: Tensor, mask: Mask | WindowMask) -> Tensor:
         """Run all blocks and the norm on (B, N, D); in between, each process holds n tokens."""
         length = tokens.shape[1]
         tokens = self.sequence.split(tokens, dim=1)
@@ -233,14 +256,21 @@ class TransformerBlock(nn.Module):
         self.narrow = linear(hidden, width)
         nn.init.zeros_(self.narrow.weight)
 
-    def forward(self, x: Tensor, angle: Tensor, *, mask: Mask) -> Tensor:
+    def forward(self, x: Tensor, angle: Tensor, *, mask: Mask | WindowMask) -> Tensor:
         return self._mlp(x + self.attention(self.norm1(x), angle, mask=mask))
 
     def stream(
-        self, x: Tensor, angle: Tensor, *, groups: int, past: Past | None
+        self,
+        x: Tensor,
+        angle: Tensor,
+        *,
+        groups: int,
+        past: Past | None,
+        windows: Windows | None = None,
     ) -> tuple[Tensor, Past]:
         """Process a chunk of ``groups`` groups; see :class:`arch.layers.streaming.Stream`."""
-        mixed, past = self.attention.stream(self.norm1(x), angle, groups=groups, past=past)
+        local = {} if windows is None else {"windows": windows}
+        mixed, past = self.attention.stream(self.norm1(x), angle, groups=groups, past=past, **local)
         return self._mlp(x + mixed), past
 
     def _mlp(self, x: Tensor) -> Tensor:
@@ -267,15 +297,24 @@ class SelfAttention(nn.Module):
         self.out = linear(config.width, config.width)
         nn.init.zeros_(self.out.weight)
 
-    def forward(self, x: Tensor, angle: Tensor, *, mask: Mask) -> Tensor:
+    def forward(self, x: Tensor, angle: Tensor, *, mask: Mask | WindowMask) -> Tensor:
         """Attend from this process's shard (B, n, D) of the N tokens that ``mask`` covers."""
         q, k, v = self._queries_keys_values(x, angle)  # N tokens, some heads
-        mixed = attention(q, k, v, mask=mask, backend=self.backend)
+        if isinstance(mask, WindowMask):
+            mixed = mask.windows.attend(q, k, v, mask=mask.within, backend=self.backend)
+        else:
+            mixed = attention(q, k, v, mask=mask, backend=self.backend)
         mixed = self.sequence.exchange(mixed, whole=1, length=self.heads, split=2)  # n, all heads
         return self._merge(mixed)
 
     def stream(
-        self, x: Tensor, angle: Tensor, *, groups: int, past: Past | None
+        self,
+        x: Tensor,
+        angle: Tensor,
+        *,
+        groups: int,
+        past: Past | None,
+        windows: Windows | None = None,
     ) -> tuple[Tensor, Past]:
         """Process one chunk, and cache the keys and values of the groups within the window."""
         q, k, v = self._queries_keys_values(x, angle)
@@ -283,8 +322,14 @@ class SelfAttention(nn.Module):
             k, v = torch.cat([past[0], k], dim=2), torch.cat([past[1], v], dim=2)
         size, kept = x.shape[1] // groups, k.shape[2]
         before = kept // size - groups
-        mask = IntervalMask.block_causal(groups, size=size, window=self.window, before=before)
-        mixed = attention(q, k, v, mask=mask, backend=self.backend)
+        keys, queries = (
+            (size, size) if windows is None else (windows.keys.shape[1], windows.queries.shape[1])
+        )
+        mask = IntervalMask.block_causal(
+            groups, size=keys, window=self.window, before=before, queries=queries
+        )
+        attend = attention if windows is None else windows.attend
+        mixed = attend(q, k, v, mask=mask, backend=self.backend)
         if self.window is not None:
             kept = min(kept, (self.window - 1) * size)
         begin = k.shape[2] - kept

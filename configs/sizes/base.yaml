@@ -13,6 +13,8 @@ networks:                      # about equal training FLOPs
       decoder_blocks: [1, 2, 2, 2, 2]
   vit:
     backbone: {width: 768, heads: 6}
+  vit_plus:                    # it also takes the keys of vit
+    backbone: {spatial_window: 128}
   rae:                         # the Transformer's decoder; the frozen encoder costs more FLOPs
     backbone: {width: 768, heads: 6}
 set:                           # keys as on the command line: for every stage that has them, or for the one named

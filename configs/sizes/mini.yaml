@@ -18,6 +18,8 @@ networks:
     predictive: {steps: 1500}
   vit:
     backbone: {patch: [4, 8, 8], width: 96, heads: 3, encoder_blocks: 2, decoder_blocks: 3, mlp_ratio: 2}
+  vit_plus:                    # it also takes the keys of vit
+    backbone: {spatial_window: 32}
   rae:                         # far fewer clips, since the frozen encoder has 40 times the Transformer's parameters
     backbone: {model: facebook/dinov2-small, patch: [4, 8, 8], width: 96, heads: 3, encoder_blocks: 1, decoder_blocks: 3, mlp_ratio: 2}
     predictive: {steps: 1000, data: &few {buckets: [{frames: 17, height: 32, width: 32, batch: 4}]}}

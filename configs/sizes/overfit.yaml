@@ -26,6 +26,8 @@ networks:
     decoder_finetune: {steps: 300, optimizer: {lr: 1e-2}, objective: {gan_start: 297}}
   vit:
     backbone: {width: 192, heads: 3, encoder_blocks: 1, decoder_blocks: 1, mlp_ratio: 2}
+  vit_plus:                    # it also takes the keys of vit
+    backbone: {spatial_window: 32}
   rae:                         # on 32 pixels, since the frozen encoder takes most of the time
     backbone: {model: facebook/dinov2-small, width: 192, heads: 3, encoder_blocks: 1, decoder_blocks: 1, mlp_ratio: 2}
     height: 32

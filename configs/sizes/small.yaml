@@ -13,6 +13,8 @@ networks:                      # about equal training FLOPs
       head_dim: 64
   vit:
     backbone: {width: 512, heads: 8}
+  vit_plus:                    # it also takes the keys of vit
+    backbone: {spatial_window: 64}
   rae:                         # the Transformer's decoder; the frozen encoder costs more FLOPs
     backbone: {width: 512, heads: 8}
 set:                           # keys as on the command line: for every stage that has them, or for the one named

@@ -16,6 +16,8 @@ networks:                      # about equal training FLOPs
       head_dim: 32
   vit:
     backbone: {latent_channels: 16, width: 256, heads: 4, encoder_blocks: 3, decoder_blocks: 3}
+  vit_plus:                    # it also takes the keys of vit
+    backbone: {spatial_window: 32}
   rae:                         # the Transformer's decoder; the frozen encoder costs more FLOPs
     backbone: {model: facebook/dinov2-small, latent_channels: 16, width: 256, heads: 4, encoder_blocks: 1, decoder_blocks: 3}
 set:                           # keys as on the command line: for every stage that has them, or for the one named

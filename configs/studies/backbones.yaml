@@ -1,6 +1,7 @@
 # The CNN against the Transformer on your videos: at equal training FLOPs, each at its own learning rate.
 # Run: pvvae study configs/studies/backbones.yaml videos=DIR size=small
-# The last two rows show what shared rates would have changed. include=rae adds a VAE on a frozen pretrained encoder.
+# The last two rows show what shared rates would have changed. include=rae adds a VAE on a frozen pretrained encoder,
+# and include=vit_plus adds our Transformer with spatial windows and a head without seams.
 title: "CNN or Transformer, at equal FLOPs"
 folder: runs/studies/backbones
 note: >-
@@ -51,6 +52,12 @@ factors:
       images: {config: configs/vit/image_pretrain.yaml, rate_of: CNN}
       vae: {config: configs/vit/predictive.yaml, rate_of: CNN}
 optional:
+  vit_plus:
+    factors:
+      backbone:
+        Transformer without seams:
+          images: {network: vit_plus}
+          vae: {network: vit_plus}
   rae:                           # its FLOPs include running the frozen encoder, but not that encoder's pretraining
     factors:
       backbone:

@@ -61,7 +61,7 @@ VARIABLES = (
 )  # fmt: skip
 PREPARE = "prepare."
 """Prefix of the options of ``pvvae data prepare``, as in ``prepare.fps=10``."""
-NETWORKS = ("cnn", "vit", "rae")
+NETWORKS = ("cnn", "vit", "vit_plus", "rae")
 """The backbones that ``backbone=`` takes by name and every size scales."""
 WIDTH_PER_CHANNEL = 4
 """Least width of Latte for each latent channel. Ours: it learned motion at 6, and none at 2."""

@@ -14,6 +14,8 @@ from pvvae.errors import ConfigError, quoted
 LADDER = ("tiny", "small", "base", "full")
 """The sizes that train a model, smallest first."""
 SHIPPED = (*LADDER, "mini", "overfit")
+SCALED_AS: dict[str | None, str] = {"vit_plus": "vit"}
+"""Networks that take a size's keys for another network, before their own."""
 MOST_GPUS = "most_gpus"
 """Key of ``slurm:`` that limits the GPUs of stages that train, by their names."""
 
@@ -67,7 +69,8 @@ class Size:
 
     def keys(self, network: str | None) -> dict[str, Any]:
         """Its overrides by ``key.path``, with those of ``network`` if it has any."""
-        return dotted(self.set) | dotted(self.networks.get(network or "", {}))
+        parent, own = (self.networks.get(n or "", {}) for n in (SCALED_AS.get(network), network))
+        return dotted(self.set) | dotted(parent) | dotted(own)
 
 
 def read_size(name: str) -> Size:

@@ -9,6 +9,7 @@ or reads videos is therefore imported only by the methods that need it.
 import sys
 import warnings
 from collections.abc import Callable, Mapping, Sequence
+from dataclasses import replace
 from functools import partial
 from pathlib import Path
 from typing import Any, Self
@@ -29,6 +30,7 @@ from pvvae.autoencoder.tiling import (
     gain_of_tiles,
     size_warning,
     trained_tiling,
+    trained_window,
     trial_pattern,
     unknown_size,
 )
@@ -381,6 +383,24 @@ class Autoencoder(nn.Module):
     def disable_tiling(self) -> None:
         """Take frames whole, without a warning about their size."""
         self._tiling, self._keeps_whole = None, True
+
+    def enable_windows(self, size: int | tuple[int, int] | None = None) -> None:
+        """Let a Transformer attend in windows, which serve large frames faster than tiles do.
+
+        This turns tiles off, and changes the config, so a model that is saved keeps its windows.
+
+        Args:
+            size: a window's side in pixels, or its height and width. None is the training size.
+
+        Raises:
+            ValueError: for another kind of network, or a size that is not a whole number of cells.
+        """
+        if size is None:
+            size = trained_window(self.backbone, self._config.trained_sizes)
+        shape = (size, size) if isinstance(size, int) else (size[0], size[1])
+        self._config = replace(self._config, backbone=self._config.backbone.with_windows(shape))
+        self.backbone.use_windows(shape)
+        self.disable_tiling()
 
     def _plain_tiling(self, size: int | tuple[int, int] | None, overlap: int | None) -> Tiling:
         stride = self._config.scale_factor_spatial

@@ -6,6 +6,7 @@ never seen such distances or so many tokens, and it loses several dB.
 """
 
 from collections.abc import Callable, Iterable, Iterator, Sequence
+from copy import deepcopy
 from dataclasses import dataclass
 from itertools import islice
 from pathlib import Path
@@ -233,10 +234,32 @@ def trained_tiling(
     return Tiling.of(shape, min(overlap, half), stride=stride)
 
 
+def trained_window(backbone: Backbone, sizes: Sizes) -> tuple[int, int]:
+    """The largest window that a Transformer has attended to in training.
+
+    Raises:
+        ValueError: for another kind of network, or if its training crops are unknown.
+    """
+    if not backbone.attends_globally:
+        raise ValueError("only a Transformer attends in windows; use tiles, or whole frames")
+    if (tiling := trained_tiling(backbone, sizes, None)) is None:
+        raise ValueError(unknown_size(remedy="give that size in pixels"))
+    own = backbone.spatial_window or tiling.shape
+    return min(own[0], tiling.shape[0]), min(own[1], tiling.shape[1])
+
+
 def size_warning(
     backbone: Backbone, sizes: Sizes, frame: tuple[int, int], *, remedy: str
 ) -> str | None:
     """The warning for a Transformer that is given whole frames larger than its training crops."""
+    if (window := backbone.spatial_window) and not backbone.needs_tiles:
+        seen = min(window[0], frame[0]), min(window[1], frame[1])
+        if (crops := trained_tiling(backbone, sizes, seen)) is not None:
+            return (
+                f"this Transformer's windows of {size_in_words(window)} exceed its training crops "
+                f"of {size_in_words(crops.shape)}, which can cost several dB; enable_windows(), "
+                "--windows and tile=windows each reduce them"
+            )
     if not backbone.needs_tiles or (tiling := trained_tiling(backbone, sizes, frame)) is None:
         return None
     return (
@@ -263,7 +286,7 @@ CLEAR_GAIN = 2.0
 TELLING_ERROR = 0.25
 """A trial counts only if the error of whole frames is below this share of the clip's variance."""
 
-TileKey = Pixels | Literal["trained"] | None
+TileKey = Pixels | Literal["trained", "windows"] | None
 """The type of a stage's key ``tile``."""
 
 
@@ -430,7 +453,8 @@ def with_tile_key(
     Args:
         vae: the VAE, which is not changed.
         source: the name or config from which the VAE was loaded.
-        tile: a tile's edge in pixels, "trained" for the size of the training crops, or None.
+        tile: a tile's edge in pixels, "trained" for the size of the training crops, "windows"
+            for attention in windows of that size instead of tiles, or None.
         frame: height and width of the stage's clips.
         option: how the warning tells the user to turn tiles on.
 
@@ -446,6 +470,12 @@ def with_tile_key(
         say_if_too_large(backbone, source, frame, remedy=f"to use tiles, {option}")
         return vae
     sizes = _sizes(backbone, source)
+    if tile == "windows":
+        tensors = (*vae.parameters(), *vae.buffers())
+        windowed = deepcopy(vae, {id(tensor): tensor for tensor in tensors})  # which it shares
+        with said_of("tile"):
+            windowed.backbone.use_windows(trained_window(backbone, sizes))
+        return windowed
     if tile == "trained" and backbone.attends_globally and not sizes:
         raise ConfigError(f"tile: {unknown_size(remedy='give that size in pixels')}")
     with said_of("tile"):

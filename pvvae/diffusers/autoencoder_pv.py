@@ -178,6 +178,11 @@ class AutoencoderPV(PipelineAttributes, PublishedModel, ConfigMixin):  # type: i
         found = super().predict(frames, num_frames, seed=seed).sample
         return DecoderOutput(sample=found) if return_dict else (found,)
 
+    def enable_windows(self, size: int | tuple[int, int] | None = None) -> None:
+        """:meth:`Autoencoder.enable_windows`, which here also updates the config of diffusers."""
+        super().enable_windows(size)
+        self.register_to_config(**codec.encode(self._config))
+
     def enable_tiling(
         self,
         tile_size: int | tuple[int, int] | None = None,

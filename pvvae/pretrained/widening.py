@@ -1,4 +1,4 @@
-"""Starting from a VAE with fewer latent channels, without changing what it reconstructs."""
+"""Starting from a slightly different VAE: one with fewer latent channels, or with another head."""
 
 from pathlib import Path
 
@@ -28,6 +28,17 @@ def is_narrower(source: Path, backbone: BackboneConfig) -> bool:
         wanted = backbone.narrowed(found)
     require_same(source, "backbone", codec.encode(found), codec.encode(wanted.portable()))
     return True
+
+
+def is_variant(source: Path, backbone: BackboneConfig, *, same_latents: bool) -> bool:
+    """Whether ``source`` holds another network, from which ``backbone`` can start all the same."""
+    try:
+        found = vae_config(source)[0]
+    except ConfigError:  # as in is_narrower
+        return False
+    return found != backbone.portable() and backbone.can_start_from(
+        found, same_latents=same_latents
+    )
 
 
 @torch.no_grad()

@@ -28,7 +28,7 @@ from pvvae.pretrained.runs import (
 )
 from pvvae.pretrained.stored_facts import ENDINGS
 from pvvae.pretrained.vae_source import check_foreign, is_foreign, load_foreign
-from pvvae.pretrained.widening import is_narrower, widen
+from pvvae.pretrained.widening import is_narrower, is_variant, widen
 from pvvae.run.folder import is_run, run_of
 from pvvae.run.interface import HELD_OUT, OPTIONAL_CLIPS, TRAIN, UNRECORDED, Input
 from pvvae.run.run import RunConfig
@@ -123,6 +123,19 @@ class VAETrainingConfig(RunConfig):
         path = None if self.init is None else located(self.init)
         return path if path is not None and is_narrower(path, self.backbone) else None
 
+    @property
+    def keeps_latents(self) -> bool:
+        """Whether the stage must leave the latents of ``init`` as they are."""
+        return False
+
+    @property
+    def variant_init(self) -> Path | None:
+        """``init``, if it differs from the backbone only in ways such as its head."""
+        if self.init is None:
+            return None
+        path = located(self.init)
+        return path if is_variant(path, self.backbone, same_latents=self.keeps_latents) else None
+
     def discriminator_rate(self, step: int) -> float:
         """Learning rate of the discriminator at ``step`` of the stage.
 
@@ -172,7 +185,7 @@ class VAETrainingConfig(RunConfig):
         """
         self.check_processes(processes)
         self.check_shapes()
-        if self.init is not None and self.narrower_init is None:
+        if self.init is not None and not (self.narrower_init or self.variant_init):
             if self.init_run is not None:
                 _check_before(self.init_run, self.backbone)
             else:
@@ -280,6 +293,8 @@ def build_vae(config: VAETrainingConfig) -> PredictiveVAE:
         vae = PredictiveVAE(config.backbone.build(), pad=config.pad)
     if (narrower := config.narrower_init) is not None:
         widen(vae, load_vae(narrower))
+    elif (variant := config.variant_init) is not None:
+        vae.load_state_dict(load_vae(variant).state_dict(), strict=False)
     elif config.init_run is not None:
         load_vae_weights(vae, config.backbone, run=config.init_run)
     elif config.init is not None:

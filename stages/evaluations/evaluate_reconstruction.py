@@ -106,7 +106,8 @@ class Config(ClipRate, EncodedClips, EvaluationConfig):
     null is an eighth of the clips, but at least 8 and at most 64."""
     tile: TileKey = field(default=None, metadata={"omit_default": True})
     """Reconstruct in tiles of this many pixels, which changes the protocol. ``trained`` takes the
-    size of a Transformer's training crops; null takes whole frames."""
+    size of a Transformer's training crops, and ``windows`` attends in windows of that size
+    instead; null takes whole frames."""
 
     def __post_init__(self) -> None:
         super().__post_init__()
@@ -172,6 +173,8 @@ def run(config: Config) -> None:
         found.protocol.update(judges.protocol)
         if isinstance(vae.backbone, TiledBackbone):
             found.protocol["tile"] = str(vae.backbone.tiling)
+        elif config.tile == "windows" and (window := vae.backbone.spatial_window):
+            found.protocol["tile"] = f"windows of {window[0]} x {window[1]} pixels"
         _add_artefacts(found, rows[: config.searched(len(rows))], vae, seed=config.seed)
         if not is_in_overfitting_test(record.folder):  # its VAE is not meant for other clips
             _say_findings(found)

@@ -1,7 +1,8 @@
 """Scaled dot-product attention: one signature, and the kernels that can compute it.
 
 Begin with ``attention`` and ``choose`` in ``kernels.py``, which pick flash-attn, xformers, flex
-attention or torch's SDPA from the table ``KERNELS``. ``mask.py`` has the masks that all accept.
+attention or torch's SDPA from the table ``KERNELS``. ``mask.py`` has the masks that all accept,
+and ``windows.py`` limits any of them to spatial windows.
 """
 
 from arch.layers.attention.kernels import Backend, Call, attention, explained

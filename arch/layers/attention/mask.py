@@ -28,7 +28,13 @@ class IntervalMask:
 
     @classmethod
     def block_causal(
-        cls, groups: int, *, size: int, window: int | None, before: int = 0
+        cls,
+        groups: int,
+        *,
+        size: int,
+        window: int | None,
+        before: int = 0,
+        queries: int | None = None,
     ) -> "IntervalMask":
         """Build a mask in which each group of tokens attends to itself and to earlier groups.
 
@@ -37,10 +43,13 @@ class IntervalMask:
             size: tokens per group.
             window: how many groups one sees, its own included; None is all of them.
             before: the number of earlier groups, which have only keys.
+            queries: the queries per group, if they are fewer than its keys.
         """
         ends = [(before + group + 1) * size for group in range(groups)]
         seen = [end if window is None else min(window * size, end) for end in ends]
-        runs = tuple(Interval(size, end - n, end) for end, n in zip(ends, seen, strict=True))
+        runs = tuple(
+            Interval(queries or size, end - n, end) for end, n in zip(ends, seen, strict=True)
+        )
         return cls(runs, keys=ends[-1])
 
     @classmethod

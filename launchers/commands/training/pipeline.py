@@ -50,7 +50,7 @@ The paper's pipelines, in configs/cnn and configs/vit, also take these variables
   size=NAME        one of the sizes below, or a YAML file like those in configs/sizes
   resolution=HxW   height and width of the clips in all stages, such as 144x256
   latent=t4s8c16   compress time by 4 and space by 8, into 16 channels; the paper has t4s16c64
-  backbone=FILE    a YAML file with any registered network, or one of cnn, vit and rae
+  backbone=FILE    a YAML file with any registered network, or one of cnn, vit, vit_plus and rae
   text=true        train Latte on captions instead of classes
   recipe=fast      fewer GPU-hours for the same steps and clips; changes the numbers a little
   optimizer=muon   another optimizer for the VAE and Latte; the paper has adamw

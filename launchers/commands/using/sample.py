@@ -115,10 +115,10 @@ def add(commands: "Commands") -> None:
         )
     sample.add_argument(
         "--tile",
-        type=lambda word: word if word == "trained" else number(Pixels)(word),
+        type=lambda word: word if word in ("trained", "windows") else number(Pixels)(word),
         metavar="PIXELS",
         help="decode in tiles of this size; 'trained' takes the size of a Transformer VAE's "
-        "training crops; default: whole frames",
+        "training crops, and 'windows' attends in such windows instead; default: whole frames",
     )
     sample.add_argument(
         "--fps",

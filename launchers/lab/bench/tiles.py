@@ -9,6 +9,7 @@ import subprocess
 import sys
 import time
 from collections.abc import Callable, Mapping
+from contextlib import suppress
 from functools import partial
 from itertools import cycle, islice
 from pathlib import Path
@@ -121,7 +122,7 @@ def measure_sizes(arguments: argparse.Namespace) -> dict[str, Any]:
 
     from pvvae import distributed
     from pvvae.autoencoder.long_video import Rebuilder, helpful_tiling, valid_length
-    from pvvae.autoencoder.tiling import Tiling
+    from pvvae.autoencoder.tiling import Tiling, with_tile_key
     from pvvae.data.video.video import iterate_video
     from pvvae.model import PredictiveVAE
     from pvvae.pretrained.runs import load_vae, trained_sizes, vae_config
@@ -149,6 +150,9 @@ def measure_sizes(arguments: argparse.Namespace) -> dict[str, Any]:
     rows = {"default": psnrs(vae, None, default=True), "no tiles": psnrs(vae, None, default=False)}
     rows |= {str(tiling): psnrs(vae, tiling, default=False) for tiling in tilings}
     best = max(map(statistics.mean, rows.values()))
+    with suppress(ConfigError):  # only a Transformer has them
+        windowed = with_tile_key(vae, str(arguments.run), "windows", frame=clips[0].shape[1:3])
+        rows["windows"] = psnrs(windowed, None, default=False)
     torch.manual_seed(0)
     rows["untrained"] = psnrs(
         PredictiveVAE(vae_config(arguments.run)[0].build()), None, default=True
@@ -188,7 +192,9 @@ def sizes_table(result: Mapping[str, Any]) -> list[str]:
     return [*lines, f"the default is {result['default_below_best']:.2f} dB below the best"]
 
 
-# --- Speed of tiled decoding
+# --- Speed of tiles and of windows
+
+TENFOLD = "ten times the pixels"
 
 
 def measure_speed(arguments: argparse.Namespace) -> dict[str, Any]:
@@ -281,6 +287,45 @@ def _memory(model: "Backbone", decode: "Callable[[], Tensor]", z: "Tensor") -> d
     return {"weight_bytes": weights, "peak_bytes": weights + live.peak}
 
 
+def measure_windows(arguments: argparse.Namespace) -> dict[str, Any]:
+    """Time a Transformer's round trips in default tiles, in windows, and on ten times the area."""
+    import torch
+
+    from pvvae import distributed
+    from pvvae.autoencoder.tiling import with_tile_key
+    from pvvae.data.clip_shape import latent_grid
+    from pvvae.pretrained.runs import load_vae
+    from pvvae.workflows.evaluate.timing.rounds import interleaved, timed
+    from pvvae.workflows.evaluate.timing.speed import device_name, now, processor_name
+
+    clip = frames, height, width = clip_of(arguments.clip)
+    vae = load_vae(arguments.run).to(distributed.device())
+    latent_grid(vae.backbone, clip=clip, where="--clip")
+    with_key = partial(with_tile_key, vae, str(arguments.run), frame=(height, width))
+    tiled, windowed = with_key("trained").backbone, with_key("windows").backbone
+    x = torch.rand(1, 3, frames, height, width, device=distributed.device())
+    ways = {"tiles": (tiled, x), "windows": (windowed, x), TENFOLD: (windowed, x.tile(2, 5))}
+
+    def round_trip(model: "Backbone", pixels: "Tensor") -> "Tensor":
+        return model.decode(model.encode(pixels).mean)
+
+    clock = now if x.is_cuda else time.process_time
+    with torch.no_grad():
+        facts = {n: _memory(m, partial(round_trip, m, y), y) for n, (m, y) in ways.items()}
+        timers = {name: timed(partial(round_trip, *way), clock=clock) for name, way in ways.items()}
+        for name, laps in interleaved(timers, warmup=0, rounds=arguments.rounds).items():
+            facts[name] |= {"seconds": laps, "tiles": "x".join(map(str, ways[name][1].shape[2:]))}
+    seconds = {name: statistics.median(of["seconds"]) for name, of in facts.items()}
+    used = {name: of["peak_bytes"] - of["weight_bytes"] for name, of in facts.items()}
+    ratios = {
+        "windows/tiles": seconds["tiles"] / seconds["windows"],
+        f"{TENFOLD}/windows time": seconds[TENFOLD] / seconds["windows"],
+        f"{TENFOLD}/windows peak memory": used[TENFOLD] / used["windows"],
+    }
+    protocol = {"clip": list(clip), "device": device_name(), "processor": processor_name()}
+    return {"ratios": ratios, "models": facts, "protocol": protocol}
+
+
 # --- The command, and PSNR at the seams
 
 HELP = "what cutting pictures into tiles costs, in dB, memory and time"
@@ -303,16 +348,21 @@ looped to each length.
 
 speed: Tiled decoding with fresh weights, each model beside the last one. Wan's VAEs use the tiling
 of diffusers. On a CPU the seconds are CPU time.
+
+windows: Encoding and decoding one --clip with a trained Transformer, in tiles of its training size
+and in attention windows. The windows also take a clip with ten times the pixels.
 """
 MEASURES = {
     "sizes": measure_sizes,
     "memory": measure_memory,
     "speed": measure_speed,
+    "windows": measure_windows,
 }
 TABLES = {
     "sizes": sizes_table,
     "memory": memory_table,
     "speed": speed_table,
+    "windows": speed_table,
 }
 SEAM_PIXELS = 16
 """A seam's width on each side of a tile edge. Ours: one latent cell, covering an overlap of 32."""
@@ -394,13 +444,15 @@ def declare(parser: argparse.ArgumentParser) -> None:
         type=number(Count),
         default=3,
         metavar="N",
-        help="for speed: rounds that are timed; default: 3",
+        help="for speed and windows: rounds that are timed; default: 3",
     )
 
 
 def run(arguments: argparse.Namespace) -> dict[str, Any]:
     """Take the chosen measurement."""
-    if arguments.measure != "speed" and None in (arguments.run, arguments.video):
+    if arguments.measure == "windows" and arguments.run is None:
+        raise ConfigError("--run: is needed to measure windows; name a Transformer, like box:vit")
+    if arguments.measure not in ("speed", "windows") and None in (arguments.run, arguments.video):
         raise ConfigError(f"--run and --video: both are needed to measure {arguments.measure}")
     if arguments.measure == "seams":
         return _measure_seams(arguments)

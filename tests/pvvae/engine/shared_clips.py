@@ -95,6 +95,8 @@ def cases() -> Iterator[tuple[str, nn.Module, Run, Tensor]]:
     yield "dropped", PredictiveVAE(VIT.build()), lambda n, x: vae(n, x, 2), clips
     yield "masked", PredictiveVAE(VIT.build()), masked, clips
     yield "causal", PredictiveVAE(causal.build()), vae, clips
+    plus = dataclasses.replace(VIT, spatial_window=8, head="cells")
+    yield "windows", PredictiveVAE(plus.build()), masked, clips
     yield "long", PredictiveVAE(VIT.build()), vae, drawn(1, 3, 65, 4, 12, seed=2)
     yield "image", PredictiveVAE(VIT.build()), vae, drawn(1, 3, 1, 4, 4, seed=3)
     yield "recomputed", recomputing(PredictiveVAE(VIT.build())), vae, clips

@@ -29,6 +29,7 @@ VITS = {
     "dropped": (2, 18, 30),
     "masked": (2, 30, 30),
     "causal": (2, 30, 30),
+    "windows": (2, 30, 30),
     "long": (1, 51, 51),
     "image": (1, 1, 1),
     "recomputed": (2, 30, 30),

@@ -105,6 +105,14 @@ def test_graphs_of_every_backbone_agree(config, format, tmp_path):
         what_the_readme_says_works(config, tmp_path / "stream", 33)
 
 
+@pytest.mark.matrix
+@pytest.mark.parametrize("format", FORMATS)
+@pytest.mark.parametrize("later", [None, 8])
+def test_graphs_with_windows_and_cells_agree(later, format, tmp_path):
+    config = replace(SMALL, patch=(4, 4, 4), spatial_window=12, head="cells")
+    written_graphs_agree(config, later, format, tmp_path / "out")
+
+
 def test_the_folder_says_what_one_must_know(tmp_path):
     graphs, facts = graphs_of(SMALL, 4)
     write_graphs(tmp_path / "out", graphs[:1], facts, format="torch-export")
