@@ -45,6 +45,15 @@ def said_of(where: str) -> Iterator[None]:
         raise ConfigError(f"{where}: {error}" if where else str(error)) from None
 
 
+@contextmanager
+def prefixed(where: str) -> Iterator[None]:
+    """Put ``where`` before the message of a ConfigError."""
+    try:
+        yield
+    except ConfigError as error:
+        raise ConfigError(f"{where}: {error}") from None
+
+
 def system_line(error: OSError) -> str:
     """An OSError as one line that begins with its file name."""
     where = f"{error.filename}: " if error.filename else ""

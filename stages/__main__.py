@@ -98,6 +98,7 @@ def main(words: Sequence[str] | None = None, *, check_first: bool = False) -> in
 
 def _run(path: Path, overrides: Sequence[str], *, check_first: bool) -> None:
     from pvvae import distributed
+    from pvvae.config.layers import changes_of_run
     from pvvae.engine import start, stop
     from pvvae.engine.segments import compile_caches
     from pvvae.metrics.closing_line import closing_line
@@ -121,7 +122,8 @@ def _run(path: Path, overrides: Sequence[str], *, check_first: bool) -> None:
     if stage.note:
         say(stage.note)
     folder = Path(config.run)
-    with ended_if_hung(folder, longest_step=config.longest_step), recording(stage.request):
+    changes = changes_of_run(folder, path, read_overrides(overrides))
+    with ended_if_hung(folder, longest_step=config.longest_step), recording(stage.request, changes):
         stage.run(config)
     if distributed.is_main():
         say(closing_line(folder))

@@ -36,7 +36,7 @@ install_step() {
     python=$(find_python)
     "$python" -m venv --clear "$home"
     if [ "$kind" = video ]; then
-        pip av einops numpy opencv-python-headless pillow pyyaml scipy tqdm pytest pytest-timeout
+        pip av einops matplotlib numpy opencv-python-headless pillow pyyaml scipy tqdm pytest pytest-timeout
         return
     fi
     # Building in a copy keeps the leftovers of earlier builds out of the wheel.

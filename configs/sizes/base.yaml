@@ -1,4 +1,5 @@
 # size=base: the paper's pipeline in a few hours on one node of 8 H800. Every number is ours, and none is tuned on a GPU.
+kind: base
 gpu: h800
 slurm: {nodes: 1, gpus-per-node: 8, cpus-per-task: 64, time: 0-08:00:00}
 fast_gpus: {image_pretrain: 4, latte: 4}

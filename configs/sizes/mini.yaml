@@ -1,6 +1,7 @@
 # size=mini: the paper's pipeline in miniature, in about 30 minutes on two CPU cores. Every number is ours.
 # Latents are t4 s8 c16, which keeps the paper's 48-fold compression and gives a frame of 32 pixels 4 x 4 cells.
 # The VAE trains from random weights, and learns to predict synthetic camera motion; camera_motion=0 leaves that out.
+kind: mini
 gpu: cpu
 slurm: {nodes: 1, cpus-per-task: 2, time: 0-02:00:00}
 store: frames

@@ -1,6 +1,7 @@
 # size=overfit: the overfitting test. The paper's networks memorise six clips through all stages, and a judge says passed or failed.
 # It takes minutes on two CPU cores, or on two nodes with a GPU each. Every number is ours.
 overfit: true
+kind: overfit
 gpu: h800
 slurm: {nodes: 2, gpus-per-node: 1, cpus-per-task: 4, time: 0-01:00:00}
 store: video

@@ -1,4 +1,5 @@
 # size=small: the paper's pipeline in a night on one GPU of 24 GB. Every number is ours, and none is tuned on a GPU.
+kind: small
 gpu: "4090"
 slurm: {nodes: 1, gpus-per-node: 1, cpus-per-task: 10, time: 0-12:00:00}
 store: video

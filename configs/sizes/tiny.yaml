@@ -1,5 +1,6 @@
 # size=tiny: the paper's pipeline with its own compression, in about 20 minutes on two CPU cores. Every number is ours.
 # Networks this small, trained this briefly, lose to a PCA of patches.
+kind: tiny
 gpu: cpu
 slurm: {nodes: 1, cpus-per-task: 2, time: 0-02:00:00}
 keep_adamw: [latte]            # under optimizer=muon, which saves it steps but no time on a CPU

@@ -21,7 +21,8 @@ from launchers.jobs.single import is_single, run_single
 from launchers.shipped_configs import as_typed
 from pvvae import config as codec
 from pvvae.config.codec import SHIPPED_CONFIGS
-from pvvae.config.overrides import write_override
+from pvvae.config.layers import Change, completed, config_changes, with_origins
+from pvvae.config.overrides import dotted, write_override
 from pvvae.errors import ConfigError
 from pvvae.launch import python_module
 from pvvae.run.progress import log_line
@@ -39,6 +40,23 @@ class StageCommand:
     processes: int | None = None
     """Processes on each machine. None uses as many GPUs as can share a step, or one CPU process."""
     hostfile: Path | None = None
+    changes: Sequence[Change] = field(default=(), compare=False, repr=False)
+    """The places from which a pipeline or a study took ``sets``."""
+
+    @property
+    def all_changes(self) -> list[Change]:
+        """Everything that sets a value of the stage, in order."""
+        own = completed(self.changes, self.sets, "derived", "by the launcher")
+        return [*config_changes(self.config), *own]
+
+    def explained(self) -> str:
+        """The resolved config as YAML, with the origin of each value in a comment."""
+        plain, changes = program.resolved(self.load()), self.all_changes
+        with contextlib.suppress(ConfigError):  # the keys may fit only the run's stored settings
+            fresh = dotted(program.resolved(program.load(self.config, self.overrides)[1]))
+            kept = {key: value for key, value in dotted(plain).items() if fresh.get(key) != value}
+            changes.append(Change("derived", "the run began with it", kept))
+        return with_origins(plain, changes)
 
     @property
     def overrides(self) -> list[str]:

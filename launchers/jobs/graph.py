@@ -16,6 +16,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, Literal
 
 from launchers.jobs.command import Command, ConsoleCommand, StageCommand, typed
+from pvvae.config.layers import leave_changes
 from pvvae.errors import ConfigError
 from pvvae.run.declarations import NamedInput, interface_of
 from pvvae.run.inputs import inputs_of
@@ -145,6 +146,9 @@ class Graph(ABC):
         for job in self.jobs:
             if job.preparation and isinstance(job.command, ConsoleCommand):
                 note_origin(job.command.arguments, typed=job.command.words[2])
+            starts = job.plain and (job.state in ("new", "outdated") or job.branches)
+            if starts and isinstance(job.command, StageCommand) and job.command.changes:
+                leave_changes(Path(job.name), job.command.all_changes)
 
 
 def jobs_of(commands: Sequence[Command]) -> list[Job]:

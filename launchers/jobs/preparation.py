@@ -55,6 +55,8 @@ class Preparation:
     disk: int | None = None
     least_disk: int = 0
     """Bytes that it will write for sure."""
+    classes: tuple[str, ...] | None = None
+    """The classes of its clips, if they are known."""
 
 
 def preparation_of(command: ConsoleCommand) -> Preparation | None:
@@ -74,7 +76,7 @@ def preparation_of(command: ConsoleCommand) -> Preparation | None:
 
 def _of_balls(arguments: argparse.Namespace) -> Preparation:
     balls, out = ball_set(arguments), arguments.out
-    found = Preparation(source=Path(BALLS), out=out, divisible=False)
+    found = Preparation(source=Path(BALLS), out=out, divisible=False, classes=())
     try:
         if not balls.missing(out):
             return replace(found, state="finished")
@@ -96,6 +98,18 @@ def _surveyed(arguments: argparse.Namespace, found: Preparation) -> Preparation:
     if sides:
         found = _compared(found, folder, listed, arguments, sides)
     new = [source for source in listed.sources if source.name not in folder.names]
+    found = replace(
+        found,
+        classes=tuple(
+            sorted(
+                {
+                    one.label
+                    for one in listed.sources
+                    if one.label and one.name not in listed.held_out
+                }
+            )
+        ),
+    )
     if not new:
         return found
     sample = new[:: -(-len(new) // SAMPLE)]

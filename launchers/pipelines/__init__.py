@@ -7,6 +7,7 @@ implements ``--rerun`` and ``--accept``. Variables such as ``size=`` are applied
 
 The other modules also serve studies and tables. ``costs.py`` estimates each job's memory, hours and
 disk space, and formats the table of jobs. ``problems.py`` finds missing data, weights, space or
-memory, and ``annotations.py`` finds unreadable annotation files. ``launch.py`` runs these checks
-and, with ``--slurm``, hands the graph to ``launchers/slurm``.
+memory. ``chain.py`` finds stages that do not fit their inputs, and ``annotations.py`` finds
+unreadable annotation files. ``launch.py`` runs these checks and, with ``--slurm``, hands the graph
+to ``launchers/slurm``.
 """

@@ -17,10 +17,10 @@ import re
 import shlex
 import time
 import traceback
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass, field, fields, replace
-from functools import cached_property
+from functools import cached_property, partial
 from pathlib import Path
 from typing import Any
 
@@ -33,23 +33,28 @@ from launchers.jobs.command import (
     read_command,
     typed,
 )
-from launchers.jobs.graph import Graph, Job, jobs_of
+from launchers.jobs.graph import Graph, Job, jobs_of, stage_job
 from launchers.jobs.runner import Runner
 from launchers.pipelines.annotations import skipping_unreadable, take_skip_unreadable
 from launchers.pipelines.states import clear_outdated, lacking, with_states
-from launchers.recipe import Recipe, Stage, apply_recipe, recipe_name, with_keys
+from launchers.recipe import Recipe, Stage, apply_recipe, ends, recipe_name, with_keys
+from launchers.recipe.keys import ALL_KEYS, Rule, resolve
 from launchers.recipe.overfit import JUDGE, for_optimizer, overfit_recipe
 from launchers.recipe.recipe import RecipeRequest
 from launchers.recipe.sizes import MOST_GPUS, Size, read_size
 from launchers.slurm.queue import last_line
 from pvvae import config as codec
+from pvvae.config.codec import shipped_name
+from pvvae.config.layers import as_begun, config_files, file_change, is_from_former_release
 from pvvae.config.overrides import dotted, write_override
 from pvvae.errors import ConfigError, one_line
 from pvvae.files import write_json
-from pvvae.run.folder import is_finished
+from pvvae.run.declarations import PROVENANCE
+from pvvae.run.folder import is_begun, is_finished
 from pvvae.run.outdated import why_outdated
 from pvvae.run.processes import STOPPED
 from pvvae.run.progress import LOG, PLACE, log_line
+from pvvae.run.resume import forbidden_changes
 from pvvae.workflows.study.runs.journal import JOURNAL, Attempt, Journal
 from stages import program
 
@@ -112,20 +117,24 @@ def adapt(
     Raises:
         ConfigError: for a wrong variable, key or value.
     """
-    request = RecipeRequest.read(words, also=[FOLDER])
+    request = RecipeRequest.read(words, also=[FOLDER, *ends.given_models(words)])
     variables, keys = request.variables, request.keys
     chosen = for_optimizer({k: v for k, v in variables.items() if k != FOLDER}, keys)
     stages, target = _stages(commands), folder
     size = read_size(chosen.get("size") or "full")
+    ends.check_start(chosen, is_test=size.overfit)
     if chosen:
         target = folder.with_name(recipe_name(stages, chosen))
     if chosen and not size.overfit:  # that test measures step 0 itself
-        stages = [_with_controls(stage, size) for stage in stages]
+        controls = partial(_with_controls, size=size)
+        stages = resolve(stages, [Rule("design", "the paper has no figures to compare", controls)])
     if FOLDER in variables:
         if not variables[FOLDER]:
             raise ConfigError(f"{FOLDER}: needs a value; leave it out for {target}")
         target = Path(variables[FOLDER])
-    stages = [_moved_stage(stage, folder, target) for stage in stages]
+    move = partial(_moved_stage, old=folder, new=target)
+    stages = resolve(stages, [Rule("design", f"the folder {target}", move, ALL_KEYS)])
+    stages, skipped = ends.from_model(stages, chosen, keys)
     if size.overfit:
         recipe = overfit_recipe(stages, chosen, keys, folder=target, has_gpus=has_gpus(size))
         pick, last = (StageCommand(config=recipe.stages[end].config) for end in (0, -1))
@@ -136,7 +145,7 @@ def adapt(
         ConsoleCommand(words=tuple(moved(word, folder, target) for word in command.words))
         if isinstance(command, ConsoleCommand)
         else command
-        for command in _commands(commands, recipe.stages)
+        for command in _commands(commands, recipe.stages, without=skipped)
     ]
     return Adapted(
         commands=[*map(read_command, recipe.preparations), *rest],
@@ -174,17 +183,45 @@ def _moved_stage(stage: Stage, old: Path, new: Path) -> Stage:
 
 
 def _stages(commands: Sequence[Command]) -> list[Stage]:
-    return [Stage(one.config, one.sets) for one in commands if isinstance(one, StageCommand)]
+    own = (one for one in commands if isinstance(one, StageCommand))
+    return [Stage(one.config, one.sets, changes=tuple(one.changes)) for one in own]
 
 
-def _commands(commands: Sequence[Command], stages: Sequence[Stage]) -> list[Command]:
-    """``commands`` with the overrides of ``stages``, each of which is checked."""
-    for stage in stages:
-        stage.load()
-    sets = (stage.sets for stage in stages)
-    return [
-        replace(one, sets=next(sets)) if isinstance(one, StageCommand) else one for one in commands
+def _commands(
+    commands: Sequence[Command], stages: Sequence[Stage], *, without: Collection[int] = ()
+) -> list[Command]:
+    """``commands`` with the checked overrides of ``stages``, less the stages at these positions."""
+    found: list[Command] = []
+    numbered = enumerate(stages)
+    for command in commands:
+        if isinstance(command, StageCommand):
+            number, stage = next(numbered)
+            if number in without:
+                continue
+            stage.load()
+            command = replace(command, sets=stage.sets, changes=stage.changes)
+        found.append(command)
+    return found
+
+
+def _until(pipeline: "Pipeline", name: str) -> "Pipeline":
+    """Stop after the named stage, and then only score and report what exists."""
+    stages, last, skipped = ends.until(_stages(pipeline.commands), name)
+    end = [n for n, one in enumerate(pipeline.commands) if isinstance(one, StageCommand)][last]
+    commands = [
+        one
+        for number, one in enumerate(pipeline.commands)
+        if number <= end or isinstance(one, StageCommand) or one.kind == "report"
     ]
+    reports = [
+        c.arguments.out for c in commands if isinstance(c, ConsoleCommand) and c.kind == "report"
+    ]
+    result = f"{reports[-1]}/index.html" if reports and reports[-1] else stages[last].plain["run"]
+    return replace(
+        pipeline,
+        commands=_commands(commands, stages, without=skipped),
+        result=result if skipped else pipeline.result,
+    )
 
 
 # --- Running a pipeline
@@ -219,6 +256,8 @@ class PipelineFile:
     fastest."""
     deepspeed_config: str | None = None
     """A DeepSpeed config for all stages that train."""
+    until: str | None = None
+    """The last stage to run, after which the pipeline only scores and reports what exists."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -424,6 +463,21 @@ def read_pipeline(path: Path, overrides: Sequence[str] = (), *, on_slurm: bool =
         ConfigError: if the file cannot be read as a pipeline, or has words that no command has; or
             for an override that nothing takes.
     """
+    pipeline, lacks = as_begun(partial(_read, path, overrides, on_slurm=on_slurm), _began_formerly)
+    notes = (f"{pipeline.folder}: {lacks}",) if lacks else ()
+    return replace(pipeline, notes=(*pipeline.notes, *notes))
+
+
+def _began_formerly(pipeline: Pipeline) -> bool:
+    """Whether a release before 0.8.0 began this pipeline, with exactly these settings."""
+    jobs = (stage_job(one) for one in pipeline.commands if isinstance(one, StageCommand))
+    begun = {Path(job.name): job for job in jobs if job.plain and is_begun(Path(job.name))}
+    return any(is_from_former_release(run / PROVENANCE) for run in begun) and not any(
+        forbidden_changes(run, job.plain, job.config) for run, job in begun.items()
+    )
+
+
+def _read(path: Path, overrides: Sequence[str], *, on_slurm: bool) -> Pipeline:
     data = codec.read_yaml(path)
     overrides, skips = take_skip_unreadable(overrides)
     declared = data.get("variables")
@@ -453,9 +507,11 @@ def read_pipeline(path: Path, overrides: Sequence[str] = (), *, on_slurm: bool =
                 f"{path}: every command must begin with pvvae, got {shlex.join(words)!r}"
             )
     _check_box(file.without_box)
+    files = config_files(path)
+    source = next((one for one, keys in files[::-1] if "commands" in keys), path)
     pipeline = Pipeline(
         path=path,
-        commands=[read_command(words[1:]) for words in lines],
+        commands=[_from_file(read_command(words[1:]), source) for words in lines],
         folder=Path(file.folder),
         result=file.result,
         slurm=file.slurm,
@@ -466,11 +522,28 @@ def read_pipeline(path: Path, overrides: Sequence[str] = (), *, on_slurm: bool =
         others.insert(0, write_override("deepspeed_config", file.deepspeed_config))
     if others:
         stated = codec.apply_overrides({"slurm": {}}, own)["slurm"]
+        if file.sized and any(word.startswith("size=") for word in others):
+            stated = _users_resources(files) | stated
         pipeline = _adapted(pipeline, others, sized=file.sized, slurm=stated, on_slurm=on_slurm)
+    if file.until is not None:
+        pipeline = _until(pipeline, file.until)
     if skips:
         commands = list(map(skipping_unreadable, pipeline.commands))
         pipeline = replace(pipeline, commands=commands, skips_unreadable=True)
     return _tuned(pipeline) if file.tune else pipeline
+
+
+def _from_file(command: Command, file: Path) -> Command:
+    if not isinstance(command, StageCommand):
+        return command
+    return replace(command, changes=(file_change("design", file, command.sets),))
+
+
+def _users_resources(files: Sequence[tuple[Path, dict[str, Any]]]) -> dict[str, Any]:
+    """The options of sbatch in the user's files that are not just copies of the paper's."""
+    papers = read_size("full").slurm
+    own = (keys.get("slurm") or {} for file, keys in files if not shipped_name(file))
+    return {key: value for slurm in own for key, value in slurm.items() if papers.get(key) != value}
 
 
 def _tuned(pipeline: Pipeline) -> Pipeline:

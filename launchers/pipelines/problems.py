@@ -25,6 +25,7 @@ from launchers.doctor.installation import weights
 from launchers.jobs.command import ConsoleCommand
 from launchers.jobs.graph import Graph, Job
 from launchers.pipelines.annotations import check_annotations, check_faults
+from launchers.pipelines.chain import broken_links
 from launchers.pipelines.costs import JobCost, Place, gib
 from launchers.recipe.passes import memorising_warning
 from launchers.slurm.client import told
@@ -210,6 +211,7 @@ def problems_of(
     found = [
         *map(Problem, graph.problems),
         *_inputs(graph, jobs),
+        *map(Problem, broken_links(graph.jobs)),
         *_weights(configs, fetch=fetch),
         *_disk(left, probe=fetch),
         *(problem for job in largest.values() for problem in memory_problems(job, place)),

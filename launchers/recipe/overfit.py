@@ -6,14 +6,13 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
-from launchers.recipe.keys import Stage, with_keys
+from launchers.recipe.keys import Rule, Stage, with_keys
 from launchers.recipe.latent import LATENT
 from launchers.recipe.optimizer import PAPERS
 from launchers.recipe.recipe import PREPARE, Recipe, apply_recipe
 from launchers.recipe.sizes import read_size
 from pvvae.config import read_overrides
 from pvvae.config.codec import SHIPPED_CONFIGS
-from pvvae.config.overrides import dotted
 from pvvae.errors import ConfigError
 from pvvae.run.interface import Output
 from pvvae.toy.shapes import BALLS
@@ -66,14 +65,15 @@ def overfit_recipe(
     recipe = apply_recipe(
         stages,
         {k: v for k, v in variables.items() if k not in of_source},
-        ({} if has_gpus else dotted(size.without_gpus))
-        | {key: value for key, value in keys.items() if key not in of_pick},
+        {key: value for key, value in keys.items() if key not in of_pick},
         picked=picked,
+        has_gpus=has_gpus,
     )
     typed = {key.removeprefix("predictive.") for key in keys}
     if LATENT in variables and typed.isdisjoint(("steps", "objective.gan_start")):
         predictor = JUDGED["predictor"]
-        recipe.stages = [_longer(s) if s.output == predictor else s for s in recipe.stages]
+        longer = Rule("derived", "another latent takes longer", _longer, on_conflict="skip")
+        recipe.stages = [longer(s) if s.output == predictor else s for s in recipe.stages]
     plains = {stage.output: stage.plain for stage in recipe.stages}
     shape = {key: plains["latents"][key] for key in ("frames", "height", "width")}
     first = _shared(PICK, {"run": picked} | shape | _source_keys(of_source))

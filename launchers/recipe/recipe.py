@@ -1,8 +1,9 @@
 """From variables such as ``videos=`` and ``size=`` to the overrides of each stage."""
 
 import os
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
+from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
@@ -21,34 +22,41 @@ from launchers.recipe.clip_keys import (
     resolutions,
     typical,
     untrained_size,
-    with_resolution,
     without_unfilled,
 )
-from launchers.recipe.keys import Stage, check_values, keys_for, with_keys
+from launchers.recipe.ends import INIT, VAE, latent_channels_of, model_label, network_of
+from launchers.recipe.keys import ALL_KEYS, Rule, Stage, keys_for, resolve, with_keys
 from launchers.recipe.latent import LATENT, check_latents, latent_label, read_latent, with_latent
 from launchers.recipe.optimizer import (
+    PAPERS,
     chosen_optimizer,
     rates_of_another,
-    with_cheaper_pixels,
     with_larger_micro_batches,
-    with_optimizer,
 )
 from launchers.recipe.own_data import OwnData
+from launchers.recipe.rules import NETWORKS as NETWORKS
+from launchers.recipe.rules import (
+    backbone_of,
+    backbone_sets,
+    is_fast,
+    sized,
+    variable_rules,
+    wants_text,
+    with_design,
+)
 from launchers.recipe.sizes import (
-    CAMERA_MOTION,
     LADDER,
     MOST_GPUS,
     Size,
-    camera_sets,
+    SizeFiles,
     read_size,
     size_label,
 )
-from pvvae import config as codec
 from pvvae.config import read_overrides
-from pvvae.config.codec import SHIPPED_CONFIGS, find_config
+from pvvae.config.layers import Change, user_wins
 from pvvae.config.overrides import dotted
 from pvvae.data.video.crops import ENLARGEMENT
-from pvvae.errors import ConfigError, quoted, said_of
+from pvvae.errors import ConfigError, said_of
 from pvvae.toy.shapes import BALLS
 from stages import program
 
@@ -61,8 +69,6 @@ VARIABLES = (
 )  # fmt: skip
 PREPARE = "prepare."
 """Prefix of the options of ``pvvae data prepare``, as in ``prepare.fps=10``."""
-NETWORKS = ("cnn", "vit", "vit_plus", "rae")
-"""The backbones that ``backbone=`` takes by name and every size scales."""
 WIDTH_PER_CHANNEL = 4
 """Least width of Latte for each latent channel. Ours: it learned motion at 6, and none at 2."""
 
@@ -107,13 +113,17 @@ def recipe_name(stages: Sequence[Stage], variables: Mapping[str, str]) -> str:
         ConfigError: for a ``backbone`` or ``latent`` that cannot be read.
     """
     backbone = variables.get("backbone")
-    holder = _backbone_sets(backbone) if backbone else _backbone_of(stages).plain
-    name = f"{holder['backbone'].get('name')}_{size_label(variables.get('size', 'full'))}"
+    holder = backbone_sets(backbone) if backbone else backbone_of(stages).plain
+    holder = network_of(variables[INIT]) if INIT in variables else holder
+    network = "latte" if VAE in variables else holder["backbone"].get("name")
+    name = f"{network}_{size_label(variables.get('size', 'full'))}"
     latent = latent_label(variables[LATENT]) if LATENT in variables else None
-    endings = [latent, "fast" if _is_fast(variables) else None, chosen_optimizer(variables)]
+    endings = [latent, "fast" if is_fast(variables) else None, chosen_optimizer(variables)]
     if RESOLUTION in variables:
         endings.append("x".join(map(str, read_resolution(variables[RESOLUTION]))))
     endings += [balls.LABEL] if balls.names_balls(variables.get("videos")) else []
+    for variable, word in ((INIT, "from"), (VAE, "on")):
+        endings += [word, model_label(variables[variable])] if variable in variables else []
     return "_".join(filter(None, [name, *endings]))
 
 
@@ -123,12 +133,12 @@ def apply_recipe(
     keys: Mapping[str, Any] | None = None,
     *,
     picked: str | None = None,
+    has_gpus: bool = True,
 ) -> Recipe:
     """Put the paper's stages on other data, at another size, or with another backbone.
 
-    From lowest to highest precedence: a stage's file, the size, the variables, the stage's own
-    overrides, and ``keys``. Only ``keys`` come before ``latent``, and they must agree with it. The
-    result is the same before and after the data is prepared.
+    The layers apply in the order that ``pvvae/config/layers.py`` lists, and the stages' own
+    overrides are their design. The result is the same before and after the data is prepared.
 
     Args:
         stages: at least one must train a VAE.
@@ -136,6 +146,7 @@ def apply_recipe(
             ``resolution``, ``recipe``, ``optimizer`` and ``prepare.OPTION``.
         keys: values by ``key.path``, as :func:`with_keys` takes them.
         picked: the folder of an overfitting test's clips, in place of ``videos``.
+        has_gpus: False applies the size's keys for a machine without GPUs.
 
     Raises:
         ConfigError: for a wrong variable, key or value. Faults of the data are ``problems``.
@@ -143,194 +154,147 @@ def apply_recipe(
     for name, value in variables.items():
         if not value:
             raise ConfigError(f"{name}: needs a value; leave it out for the default")
-    size_name = variables.get("size", "full")
+    keys, size_name = keys or {}, variables.get("size", "full")
     on_balls = balls.names_balls(variables.get("videos"))
-    size = read_size(size_name).on_balls() if on_balls else read_size(size_name)
+    adamw = keys.get("optimizer.name", variables.get("optimizer")) == PAPERS
+    files = SizeFiles.read(size_name, on_balls=on_balls, adamw=adamw)
+    size, names = files.size, {name for stage in stages for name in stage.names}
     if size.overfit and picked is None:
         raise ConfigError(f"size: {size_name} is a test for pipelines; rehearse with size=mini")
     if LATENT in variables:
         stages = [replace(stage, latent=latent_label(variables[LATENT])) for stage in stages]
-    file = None if size_name in (*LADDER, "mini") else size_name
-    sized = _sized(stages, size, variables.get("backbone"), file=file)
-    if RESOLUTION in variables:
-        sized = [with_resolution(stage, read_resolution(variables[RESOLUTION])) for stage in sized]
-    if on_balls:
-        sized = [balls.with_whole_frames(stage) for stage in sized]
-    if size.camera_motion is not None:
-        share = (keys or {}).get(CAMERA_MOTION, size.camera_motion)
-        sized = [s.with_sets(camera_sets(old, share)) for s, old in zip(sized, stages, strict=True)]
-    if _wants_text(variables):
-        sized = [_with_text(stage, size) for stage in sized]
-    if _is_fast(variables):
-        sized = [with_cheaper_pixels(stage) for stage in sized]
-    names = {name for stage in stages for name in stage.names}
-    if "optimizer" in variables:
-        sized = [
-            with_optimizer(
-                one, variables["optimizer"], size, keys_for(one, keys or {}, names=names)
-            )
-            for one in sized
-        ]
+    on_cpus = {} if has_gpus else dotted(size.without_gpus)
+    begun = []
+    for stage, design in zip(sized(stages, files, variables), stages, strict=True):
+        stage = stage.under(Change("size", "without_gpus", keys_for(stage, on_cpus, names=names)))
+        begun += resolve([stage], variable_rules(design, size, variables, keys, names))
+    layers = _Layers(begun, stages, size, variables, keys, names)
 
-    of_size = size.keys(None)
-    shared = clip_keys.shared_values(of_size, keys or {})
-
-    def stated(stage: Stage) -> set[str]:
-        """The keys that a shared value does not replace."""
-        found = {*stage.sets, *keys_for(stage, keys or {}, names=names)}
-        if "frames" not in (keys or {}):
-            found |= {"data.buckets"} & keys_for(stage, of_size, names=names).keys()
-        if any(
-            one.label and "data.buckets" in one.sets for one in stages if one.kind == stage.kind
-        ):
-            found |= {"data.buckets", "held_out.frames"}  # a study's rows may differ in them
-        return found
-
-    def completed(folders: Mapping[str, str]) -> list[Stage]:
-        pairs = list(zip(sized, stages, strict=True))
-        if on_balls:
-            folder = folders.get("videos", BALLS)
-            pairs = [(balls.with_scores(s, folder, stated=old.sets), old) for s, old in pairs]
-        own = [s.with_sets(_data_sets(s, folders, size)).with_sets(old.sets) for s, old in pairs]
-        own = with_keys(own, keys or {}, variables=VARIABLES)
-        own = [with_latent(s, typed=dotted(keys_for(s, keys or {}, names=names))) for s in own]
-        return [
-            clip_keys.with_shared(stage, shared, stated=stated(old)) if shared else stage
-            for stage, old in zip(own, stages, strict=True)
-        ]
-
-    draft = completed({})
-    backbone = _backbone_of(draft).load().backbone
-    if RESOLUTION in variables:
+    # How the data is prepared depends on the stages, so they are resolved once without it.
+    draft = layers.with_data({})
+    backbone = backbone_of(draft).load().backbone
+    if RESOLUTION in variables and VAE not in variables:
         with said_of(RESOLUTION):
             _without_weights(backbone).check_size(*read_resolution(variables[RESOLUTION]))
     check_latents(draft)
+    _check_optimizer(draft, variables, keys)
     if on_balls:
         balls.check_lawful(draft)
     recipe = Recipe(
         name=recipe_name(stages, variables), stages=draft, slurm=size.slurm, gpu=size.gpu
     )
+    _add_data(recipe, layers, picked=picked)
+    channels = partial(_with_channels, channels=backbone.latent_channels, recipe=recipe)
+    samples = partial(clip_keys.with_size_of_samples, stages=recipe.stages)
+    derived = [
+        Rule("derived", "the VAE's channels", channels),
+        Rule("derived", "it scores the samples that generate makes", samples, on_conflict="refuse"),
+    ]
+    if is_fast(variables) and size.fast_gpus:
+        merged = partial(with_larger_micro_batches, gpus=size.fast_gpus)
+        derived.append(Rule("derived", "recipe=fast", merged, on_conflict="skip"))
+        recipe.slurm = size.slurm | {MOST_GPUS: dict(size.fast_gpus)}
+    recipe.stages = resolve(recipe.stages, derived)
+    recipe.notes += clip_keys.disagreement(recipe.stages)
+    recipe.notes += untrained_size(recipe.stages, keys) if VAE not in variables else ()
+    recipe.notes += rates_of_another(variables, size, keys)
+    return recipe
+
+
+@dataclass(frozen=True)
+class _Layers:
+    """Stages that have their size and variables, and the layers that follow those."""
+
+    stages: Sequence[Stage]
+    designs: Sequence[Stage]
+    size: Size
+    variables: Mapping[str, str]
+    keys: Mapping[str, Any]
+    names: set[str]
+
+    def with_data(self, folders: Mapping[str, str]) -> list[Stage]:
+        """The stages on these prepared folders, with their design and the user's keys."""
+        stages = [
+            with_design(
+                resolve([stage], self._data_rules(design, folders))[0], design, self.variables
+            )
+            for stage, design in zip(self.stages, self.designs, strict=True)
+        ]
+        stages = with_keys(stages, self.keys, variables=VARIABLES)
+        pairs = zip(stages, self.designs, strict=True)
+        return [resolve([stage], self._shape_rules(stage, design))[0] for stage, design in pairs]
+
+    def _data_rules(self, design: Stage, folders: Mapping[str, str]) -> Iterator[Rule]:
+        name = _source_of(design, folders)
+        source = f"{name}={self.variables.get(name, folders.get(name))}"
+        if balls.names_balls(self.variables.get("videos")):
+            folder = folders.get("videos", BALLS)
+            yield Rule(
+                "variable", source, partial(balls.with_scores, folder=folder, stated=design.sets)
+            )
+        sets = _data_sets(design, folders, self.size)
+        yield Rule("variable", source, lambda s: s.with_sets(sets), tuple(design.interface.inputs))
+
+    def _shape_rules(self, stage: Stage, design: Stage) -> Iterator[Rule]:
+        """The variables that build on the final network and buckets, and so follow the keys."""
+        if stage.latent:
+            typed = dotted(keys_for(stage, self.keys, names=self.names))
+            yield Rule(
+                "variable", f"{LATENT}={stage.latent}", partial(with_latent, typed=typed), ALL_KEYS
+            )
+        if shared := clip_keys.shared_values(self.size.keys(None), self.keys):
+            apply = partial(clip_keys.with_shared, values=shared, stated=self._stated(design))
+            yield Rule("variable", " ".join(f"{k}={v}" for k, v in shared.items()), apply, ALL_KEYS)
+
+    def _stated(self, design: Stage) -> set[str]:
+        """The keys that a shared length or frame rate does not replace."""
+        found = {*dotted(design.sets), *dotted(keys_for(design, self.keys, names=self.names))}
+        if "frames" not in self.keys:
+            found |= {"data.buckets"} & keys_for(
+                design, self.size.keys(None), names=self.names
+            ).keys()
+        alike = (one for one in self.designs if one.kind == design.kind)
+        if any(one.label and "data.buckets" in one.sets for one in alike):
+            found |= {"data.buckets", "held_out.frames"}  # a study's rows may differ in them
+        return found
+
+
+def _check_optimizer(
+    stages: Sequence[Stage], variables: Mapping[str, str], keys: Mapping[str, Any]
+) -> None:
+    name = variables.get("optimizer")
+    used = {s.plain["optimizer"].get("name", PAPERS) for s in stages if s.plain.get("optimizer")}
+    is_typed = any(key.endswith("optimizer.name") for key in keys)
+    if name and name not in used and not is_typed and user_wins("optimizer", name):
+        raise ConfigError(
+            f"optimizer: every stage here sets its own; give optimizer.name={name} to replace them"
+        )
+
+
+# --- The data
+
+
+def _add_data(recipe: Recipe, layers: _Layers, *, picked: str | None) -> None:
+    """Plan the preparations, and resolve the recipe's stages on their folders."""
+    draft, size, variables = recipe.stages, layers.size, layers.variables
     sources = _sources(variables, draft, size)
     users = {
         name: [i for i, stage in enumerate(draft) if _source_of(stage, sources) == name]
         for name in sources
     }
+    by_size = RESOLUTION not in variables and not any("buckets" in key for key in layers.keys)
+    size_name = variables.get("size", "full") if by_size else None
     folders, sizes = {} if picked is None else {"videos": picked}, {}
     for name, source in sources.items():
         times = ENLARGEMENT if name == "videos" and size.camera_motion is not None else 1
         readers = [draft[i] for i in users[name]]
-        by_size = RESOLUTION not in variables and not any("buckets" in key for key in keys or {})
-        folders[name], sizes[name] = _prepare(
-            recipe, source, readers, times=times, size=size_name if by_size else None
-        )
-    recipe.stages = completed(folders)
+        folders[name], sizes[name] = _prepare(recipe, source, readers, times=times, size=size_name)
+    recipe.stages = layers.with_data(folders) if folders else draft
     for name, found in sizes.items():
         if found is not None:
             _drop_resolutions(recipe, users[name], found, source=sources[name])
     if "videos" in folders:
         recipe.train, recipe.held_out = (f"{folders['videos']}/{s}" for s in ("train", "held_out"))
-    recipe.stages = [_with_channels(s, backbone.latent_channels, recipe) for s in recipe.stages]
-    recipe.stages = [clip_keys.with_size_of_samples(s, recipe.stages) for s in recipe.stages]
-    recipe.notes += clip_keys.disagreement(recipe.stages)
-    recipe.notes += untrained_size(recipe.stages, keys or {})
-    recipe.notes += rates_of_another(variables, size, keys or {})
-    if _is_fast(variables) and size.fast_gpus:
-        # Last, so that the clips of a step stay what the user's keys have made them.
-        recipe.stages = [
-            with_larger_micro_batches(stage, size.fast_gpus) for stage in recipe.stages
-        ]
-        recipe.slurm = size.slurm | {MOST_GPUS: dict(size.fast_gpus)}
-    return recipe
-
-
-def _is_fast(variables: Mapping[str, str]) -> bool:
-    word = variables.get("recipe", "paper")
-    if word not in ("paper", "fast"):
-        raise ConfigError(f"recipe: must be paper or fast, got {quoted(word)}")
-    return word == "fast"
-
-
-def _sized(
-    stages: Sequence[Stage], size: Size, backbone: str | None, *, file: str | None
-) -> list[Stage]:
-    """Replace the stages' overrides with those of the size and the backbone.
-
-    The keys of a user's size ``file`` are checked.
-    """
-
-    def with_backbone(stage: Stage) -> Stage:
-        name = stage.network or backbone
-        chosen = {} if name is None else _backbone_sets(name)
-        return replace(stage, sets={k: v for k, v in chosen.items() if k in stage.plain})
-
-    bare = [with_backbone(stage) for stage in stages]
-    names, main = set(program.names()), _backbone_of(bare)
-    if file:  # a study may lack stages that the size names
-        absent = names - {stage.kind for stage in stages}
-        keys = size.keys(main.plain["backbone"].get("name"))
-        try:
-            with_keys(bare, {k: v for k, v in keys.items() if k.partition(".")[0] not in absent})
-        except ConfigError as error:
-            raise ConfigError(f"{file}: {error}") from None
-
-    def scaled(stage: Stage) -> Stage:
-        network = stage.plain.get("backbone", main.plain["backbone"]).get("name")
-        keys = size.keys(network if (stage.network or backbone) in (None, *NETWORKS) else None)
-        sets = keys_for(stage, keys, names=names)
-        if file:
-            check_values(stage, sets, file=file)
-        return stage.with_sets(sets)
-
-    return [scaled(stage) for stage in bare]
-
-
-def _wants_text(variables: Mapping[str, str]) -> bool:
-    word = variables.get("text", "false")
-    if word.lower() not in ("true", "false"):
-        raise ConfigError(
-            f"text: must be true or false, got {quoted(word)}; name an encoder as text.model=..."
-        )
-    if word.lower() == "true" and "videos" not in variables:
-        raise ConfigError("text: the paper's data has no captions; add videos=DIR")
-    return word.lower() == "true"
-
-
-def _with_text(stage: Stage, size: Size) -> Stage:
-    if stage.output == "latents":
-        return stage.with_sets({"flips": False})  # captions say left and right
-    if stage.output == "denoiser":
-        return stage.with_sets({"text": size.text, "denoiser.num_classes": None})
-    return stage
-
-
-def _backbone_sets(backbone: str) -> dict[str, Any]:
-    """The network of a YAML file, and the plugins that register it."""
-    path = (
-        SHIPPED_CONFIGS / backbone / "backbone.yaml"
-        if backbone in NETWORKS
-        else find_config(backbone)
-    )
-    if not path.is_file():
-        raise ConfigError(
-            f"backbone: must be {', '.join(NETWORKS)}, or a YAML file like "
-            f"configs/cnn/backbone.yaml; there is no file {quoted(backbone)}"
-        )
-    data = codec.read_yaml(path)
-    if not isinstance(data.get("backbone"), Mapping):
-        raise ConfigError(
-            f"backbone: {path} has no section `backbone:`; see configs/cnn/backbone.yaml"
-        )
-    codec.load_plugins(data)
-    plugins = {"plugins": data["plugins"]} if data["plugins"] else {}
-    return plugins | {"backbone": program.spelled_out(data)["backbone"]}
-
-
-def _backbone_of(stages: Sequence[Stage]) -> Stage:
-    """The last stage that trains a VAE."""
-    found = [stage for stage in stages if isinstance(stage.plain.get("backbone"), Mapping)]
-    if not found:
-        raise ConfigError(f"{', '.join(VARIABLES)}: are for stages that train a VAE; none does")
-    return found[-1]
 
 
 def _sources(
@@ -353,7 +317,7 @@ def _sources(
             frames=max(spans),
             options=_storing(size, rates, options) | options,
             fps=max(filter(None, rates), default=None),
-            needs_captions=_wants_text(variables),
+            needs_captions=wants_text(variables),
         )
     if options and ("videos" not in found or found["videos"].prepared):
         raise ConfigError(
@@ -473,9 +437,11 @@ def _drop_resolutions(
     if not dropped:
         return
     # The last VAE stage trains on videos, so latents and evaluations get a size that it has seen.
-    instead = max(resolutions([_backbone_of(stages)]) - dropped)
+    instead = max(resolutions([backbone_of(stages)]) - dropped)
+    reason = f"the {source.variable} have only about {in_words([typical(sizes)])} pixels"
+    fitted = partial(without_unfilled, sizes=sizes, instead=instead)
     for i in users:
-        recipe.stages[i] = without_unfilled(recipe.stages[i], sizes, instead=instead)
+        recipe.stages[i] = Rule("derived", reason, fitted, on_conflict="refuse")(recipe.stages[i])
     others = f"; clips are evaluated at {in_words([instead])}" if dropped & clips else ""
     recipe.notes.append(
         f"{source.variable}: those in {source.source} have about {in_words([typical(sizes)])} "
@@ -484,11 +450,12 @@ def _drop_resolutions(
 
 
 def _with_channels(stage: Stage, channels: int, recipe: Recipe) -> Stage:
-    """Set a denoiser's channels to those of its ``latent``, or else to ``channels``."""
+    """Set a denoiser's channels to those of a given VAE, of its ``latent``, or ``channels``."""
     denoiser = stage.plain.get("denoiser")
     if not isinstance(denoiser, Mapping):
         return stage
     channels = read_latent(stage.latent).channels if stage.latent else channels
+    channels = latent_channels_of(stage, recipe.stages) or channels
     if denoiser.get("name") == "latte" and denoiser["width"] < WIDTH_PER_CHANNEL * channels:
         recipe.notes.append(
             f"denoiser.width: {denoiser['width']} is narrow for latents of {channels} channels, "

@@ -1,6 +1,9 @@
 """The sizes that ``size=`` chooses, each of which is a file in configs/sizes."""
 
+from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field, replace
+from functools import reduce
+from itertools import groupby
 from pathlib import Path
 from typing import Any, Literal
 
@@ -8,11 +11,14 @@ from arch.ranges import Count, Share
 from launchers.recipe.keys import Stage, keys_for
 from pvvae import config as codec
 from pvvae.config.codec import SHIPPED_CONFIGS, find_config
+from pvvae.config.layers import Change, config_files, file_change, found_at, user_wins
 from pvvae.config.overrides import dotted
 from pvvae.errors import ConfigError, quoted
+from stages import program
 
 LADDER = ("tiny", "small", "base", "full")
 """The sizes that train a model, smallest first."""
+SIZES = SHIPPED_CONFIGS / "sizes"
 SHIPPED = (*LADDER, "mini", "overfit")
 SCALED_AS: dict[str | None, str] = {"vit_plus": "vit"}
 """Networks that take a size's keys for another network, before their own."""
@@ -34,6 +40,9 @@ class SizeChanges:
 class Size:
     """A size preset from configs/sizes: its hardware, data storage and config overrides."""
 
+    kind: str | None = None
+    """The name by which a study chooses its design and its settings for this size. A file that
+    extends a shipped size inherits it."""
     gpu: str
     """The GPU that it is made for, as ``pvvae plan --device`` names it; or ``cpu``."""
     slurm: dict[str, Any]
@@ -79,18 +88,72 @@ def read_size(name: str) -> Size:
     Raises:
         ConfigError: if there is no such size, or its file has a wrong key.
     """
-    path = SHIPPED_CONFIGS / "sizes" / f"{name}.yaml" if name in SHIPPED else find_config(name)
-    if not (path.suffix in (".yaml", ".yml") and path.is_file()):
-        raise ConfigError(
-            f"size: must be one of {', '.join(SHIPPED)}, or a YAML file like those in "
-            f"configs/sizes; got {quoted(name)}"
-        )
-    data = codec.read_yaml(path)
-    del data["plugins"]
-    try:
-        return codec.decode(Size, data)
-    except ConfigError as error:
-        raise ConfigError(f"{path}: {error}") from None
+    return SizeFiles.read(name).size
+
+
+@dataclass(frozen=True)
+class SizeFiles:
+    """A size, and the files that it was merged from, each with its own keys."""
+
+    size: Size
+    files: list[tuple[Path, dict[str, Any]]]
+    on_balls: bool = False
+
+    @classmethod
+    def read(cls, name: str, *, on_balls: bool = False, adamw: bool = False) -> "SizeFiles":
+        """Read a size as :func:`read_size` does. ``adamw`` takes the overfitting test's variant."""
+        path = SIZES / f"{name}.yaml" if name in SHIPPED else find_config(name)
+        if not (path.suffix in (".yaml", ".yml") and path.is_file()):
+            raise ConfigError(
+                f"size: must be one of {', '.join(SHIPPED)}, or a YAML file like those in "
+                f"configs/sizes; got {quoted(name)}"
+            )
+        data, files = codec.read_yaml(path), config_files(path)
+        if adamw and files[0][0].resolve() == SIZES / "overfit.yaml":
+            files = [*config_files(SIZES / "overfit_adamw.yaml"), *files[1:]]
+            data = reduce(codec.merge, (own for _, own in files))
+        try:
+            size = codec.decode(Size, {key: v for key, v in data.items() if key != "plugins"})
+        except ConfigError as error:
+            raise ConfigError(f"{path}: {error}") from None
+        return cls(size.on_balls() if on_balls else size, files, on_balls)
+
+    def sections(self, network: str | None) -> list[Change]:
+        """The sections that apply to a network, in their order, with keys for several stages."""
+        places = [("set",), *(("networks", n) for n in (SCALED_AS.get(network), network) if n)]
+        return [
+            file_change("size", file, dotted(keys), ".".join((*above, *place)))
+            for place in places
+            for above in [(), ("balls",)][: 1 + self.on_balls]
+            for file, data in self.files
+            if isinstance(keys := found_at(data, (*above, *place)), Mapping)
+        ]
+
+    def applied(self, stage: Stage, network: str | None, *, but: tuple[str, ...] = ()) -> Stage:
+        """The stage at this size, without our keys that begin as one of ``but``."""
+        sections, names = self.sections(network), set(program.names())
+
+        def by_section(keys: Mapping[str, Any], among: list[Change]) -> Iterator[Change]:
+            def section_of(item: tuple[str, Any]) -> Change:
+                spelled = [*(f"{name}.{item[0]}" for name in stage.names), item[0]]
+                found = (one for key in spelled for one in among[::-1] if key in one.sets)
+                return next(found, among[-1])
+
+            for section, items in groupby(keys_for(stage, keys, names=names).items(), section_of):
+                left_out = but if section.author == "us" else ()
+                yield replace(section, sets={k: v for k, v in items if not k.startswith(left_out)})
+
+        stage = stage.under(*list(by_section(self.size.keys(network), sections)))
+        # An inherited key for one stage or network must not hide the user's key for all of them.
+        mine = [one for one in sections if one.author == "user"]
+        keys = {key: value for one in mine for key, value in one.sets.items()}
+        if stage.output == "image_vae":
+            keys.pop("data.buckets", None)  # these are clips
+        for change in list(by_section(keys, mine)):
+            lost = {k: v for k, v in change.sets.items() if v not in ({}, found_at(stage.plain, k))}
+            sets = {key: value for key, value in lost.items() if user_wins(key, value)}
+            stage = stage.under(replace(change, sets=sets))
+        return stage
 
 
 def size_label(name: str) -> str:

@@ -4,11 +4,13 @@ import itertools
 from collections.abc import Iterable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
+from functools import cached_property, partial
 from pathlib import Path
 from typing import Any
 
 from launchers.jobs.command import Command, ConsoleCommand, StageCommand, typed
 from launchers.pipelines.annotations import skipping_unreadable, take_skip_unreadable
+from launchers.studies.origins import StatedSets
 from launchers.studies.resolver import (
     ADAMW,
     BUDGETS,
@@ -22,18 +24,19 @@ from launchers.studies.resolver import (
 from launchers.studies.variables import has_variables, preparations_of, read_with_variables
 from pvvae import config as codec
 from pvvae import formats
+from pvvae.config.layers import Change, as_begun, completed, is_from_former_release
 from pvvae.data.latents.clip_timing import comparable_sets
 from pvvae.errors import ConfigError
 from pvvae.files import write_json
 from pvvae.metrics.score_catalog import PLUGIN_PREFIX
 from pvvae.run.completeness import lost_weights
 from pvvae.run.data_seen import value_at
-from pvvae.run.declarations import interface_of, read_provenance
+from pvvae.run.declarations import PROVENANCE, interface_of, read_provenance
 from pvvae.run.folder import is_finished, read_config
 from pvvae.run.outdated import changes_under
 from pvvae.run.resume import MIGRATED, bound
 from pvvae.workflows.plan.measured import is_option
-from pvvae.workflows.study.outcomes import read_outcomes
+from pvvae.workflows.study.outcomes import OUTCOMES, Arm, read_outcomes
 from pvvae.workflows.study.runs.journal import Journal
 from pvvae.workflows.study.runs.rate_choice import stored_choice
 from pvvae.workflows.study.spec.entries import CONFIG, referred
@@ -46,7 +49,8 @@ from pvvae.workflows.study.spec.expansion import (
     without_assumed,
 )
 from pvvae.workflows.study.spec.law_study import LawStudy
-from pvvae.workflows.study.spec.study import Study, read_study
+from pvvae.workflows.study.spec.sections import Conditions, merge_study
+from pvvae.workflows.study.spec.study import Study, decode_study
 from pvvae.workflows.study.spec.variations import RATE, with_sweep_stages
 
 
@@ -112,6 +116,22 @@ class StudyRequest:
     """The FLOP counts used to convert the study's compute budgets into training steps."""
     preparations: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
     """By stage, the commands that prepare ``videos=`` and ``images=`` from where they are now."""
+    stated: StatedSets | None = field(default=None, compare=False, repr=False)
+
+    @cached_property
+    def _arms(self) -> dict[str, Arm]:
+        """The first cell that each run serves, by the run's address."""
+        cells = reversed(self.whole.cells)
+        return {task.address: cell.arm for cell in cells for task in cell.runs.values()}
+
+    def _changes(self, task: Task, sets: Mapping[str, Any]) -> list[Change]:
+        """The places that a run's overrides come from."""
+        changes = []
+        if self.stated and task.address in self._arms and task.stage in self.stated.study.stages:
+            changes = self.stated.changes(self._arms[task.address], task.stage)
+        named = {key: sets[key] for key in ("run", "seed") if key in sets}
+        changes.append(Change("design", "the study's folder and seeds", named))
+        return completed(changes, sets, "derived", "the study's budget, sweep or law")
 
     def keep_counts(self) -> None:
         """Store ``counts``, so that the steps stay what they are once runs begin."""
@@ -182,7 +202,9 @@ class StudyRequest:
             sets["plugins"] = list(task.plain["plugins"])
         sets = self.comparable(task) | sets
         sets = {"run": str(task.folder), **sets, **seed, **self.tuning(task)}
-        return StageCommand(config=config_path(entry, task.sets), sets=sets)
+        return StageCommand(
+            config=config_path(entry, task.sets), sets=sets, changes=self._changes(task, sets)
+        )
 
     def comparable(self, task: Task) -> dict[str, Any]:
         """Overrides that make a run read the same clips as the runs of an earlier release."""
@@ -224,6 +246,23 @@ def read(
     Raises:
         ConfigError: for anything wrong with the file or with the configs that it names.
     """
+    resolve = partial(_with_or_without_added, path, overrides, seeds=seeds, only=only)
+    asked, lacks = as_begun(resolve, _began_formerly)
+    return replace(asked, notes=(*asked.notes, f"{asked.folder}: {lacks}")) if lacks else asked
+
+
+def _began_formerly(asked: StudyRequest) -> bool:
+    patterns = f"{OUTCOMES}/*.json", f"{RUNS}/*/*/{PROVENANCE}"
+    return any(is_from_former_release(file) for one in patterns for file in asked.folder.glob(one))
+
+
+def _with_or_without_added(
+    path: Path,
+    overrides: Sequence[str],
+    *,
+    seeds: Sequence[int] | None,
+    only: str | Sequence[str] | None,
+) -> StudyRequest:
     asked = _read(path, overrides, seeds=seeds, only=only)
     if not (asked.study.added and asked.folder.exists()):
         return asked
@@ -252,13 +291,15 @@ def _read(
     seeds: Sequence[int] | None,
     only: str | Sequence[str] | None,
 ) -> StudyRequest:
-    stated, recipe, preparations = None, None, {}
+    recipe, preparations, partly = None, {}, []
     words, _ = take_skip_unreadable(overrides)
     if has_variables(codec.read_yaml(path), words):
         study, stated, recipe = read_with_variables(path, words)
         preparations = preparations_of(recipe)
     else:
-        study = read_study(path, words)
+        merged = merge_study(path, words, Conditions())
+        study = decode_study(merged.data, path)
+        stated = StatedSets.without_variables(study, merged)
         _refuse_latent_factors(path, study)
     chosen = tuple(dict.fromkeys(study.seeds if seeds is None else seeds))
     problems = list(recipe.problems) if recipe else []
@@ -266,11 +307,15 @@ def _read(
         if study.laws:
             from launchers.studies.laws import too_few_videos, with_laws
 
-            study, stated = with_laws(study), None
+            study = with_laws(study)
             problems += too_few_videos(study, recipe) if recipe else []
+        else:
+            partly = list(stated.notes())
         study = with_sweep_stages(study)
         resolver = Resolver(study)
-        sets_of = CellSets(study, resolver, stated or study.sets)
+        sets_of = CellSets(
+            study, resolver, stated if recipe and not stated.study.laws else study.sets
+        )
         whole = expand(
             study,
             _with_earlier(study, chosen),
@@ -299,11 +344,12 @@ def _read(
         expansion=Expansion(cells=cells),
         whole=whole,
         journal=Journal(Path(study.folder), shared=taken(study, whole)),
-        notes=(*(recipe.notes if recipe else ()), *caveats),
+        notes=(*(recipe.notes if recipe else ()), *partly, *caveats),
         problems=tuple(problems),
         gpu=recipe.gpu if recipe else None,
         counts=sets_of.counts,
         preparations=preparations,
+        stated=stated,
     )
 
 

@@ -6,17 +6,19 @@ import math
 import statistics
 from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
 from launchers.closing import counted
-from launchers.jobs.command import typed
+from launchers.jobs.command import StageCommand, typed
 from launchers.status.runs import hours
-from launchers.studies.request import StudyRequest, taken
+from launchers.studies.request import UNCHOSEN, StudyRequest, taken
 from pvvae import config as codec
 from pvvae import formats
+from pvvae.config.layers import Change
 from pvvae.config.reading import read_object
-from pvvae.errors import ConfigError, one_line
+from pvvae.errors import ConfigError, one_line, quoted
 from pvvae.files import write_json
 from pvvae.run.declarations import interface_of
 from pvvae.run.interface import NETWORKS
@@ -24,6 +26,7 @@ from pvvae.workflows.study.runs.gathering import is_done
 from pvvae.workflows.study.runs.staleness import why_another
 from pvvae.workflows.study.spec.expansion import Task, Trial
 from pvvae.workflows.study.spec.law_study import network_key
+from pvvae.workflows.study.spec.variations import RATE
 
 # --- Training FLOPs
 
@@ -172,6 +175,29 @@ def plan_lines(asked: StudyRequest, *, commands: bool) -> Iterator[str]:
         for task in left:
             yield typed(asked.command(task))
         yield f"# then {asked.folder}/index.html"
+
+
+def explained_config(asked: StudyRequest, name: str) -> str:
+    """The config of a stage in the first cell that has it, with the origin of each value.
+
+    Raises:
+        ConfigError: if no stage with a config has that name, or is of that kind.
+    """
+    cells = asked.expansion.cells or asked.whole.cells
+    runs = [(cell, task) for cell in cells for task in cell.runs.values() if "stage" in task.plain]
+    found = [(cell, task) for cell, task in runs if task.stage == name]
+    for cell, task in found or [(cell, task) for cell, task in runs if task.plain["stage"] == name]:
+        command = asked.command(task)
+        assert isinstance(command, StageCommand)
+        if command.sets.get(RATE) == UNCHOSEN:
+            rate = {RATE: task.plain["optimizer"]["lr"]}
+            swept = Change("derived", "a sweep will choose the rate, starting from this one", rate)
+            command = replace(
+                command, sets={**command.sets, **rate}, changes=[*command.changes, swept]
+            )
+        return f"# The stage {task.stage} of the cell {one_line(cell.name)}\n{command.explained()}"
+    known = ", ".join(dict.fromkeys(task.stage for _, task in runs)) or "none"
+    raise ConfigError(f"--show-config: no stage is called {quoted(name)}; this study has {known}")
 
 
 def _shared(asked: StudyRequest) -> Iterator[str]:

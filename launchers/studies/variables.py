@@ -3,8 +3,9 @@
 import difflib
 import json
 import shlex
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import fields, replace
+from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -15,22 +16,25 @@ from launchers.recipe.keys import keys_for
 from launchers.recipe.latent import LATENT, latent_label
 from launchers.recipe.prepared import origin_of
 from launchers.recipe.recipe import RecipeRequest
-from launchers.recipe.sizes import LADDER, read_size, size_label
+from launchers.recipe.sizes import LADDER, SHIPPED, read_size, size_label
 from launchers.shipped_configs import config_named
 from launchers.slurm.resources import over_defaults
+from launchers.studies.origins import StatedSets, attributed
 from launchers.studies.resolver import is_relative
 from launchers.studies.subsets import without_empty_subsets
 from pvvae import config as codec
 from pvvae.addresses import is_remote
+from pvvae.config.layers import Change, found_at, user_wins, users_values
 from pvvae.data.shards.index import ShardIndex
 from pvvae.data.video.crops import ENLARGEMENT
-from pvvae.errors import ConfigError, quoted
+from pvvae.errors import ConfigError, prefixed, quoted
 from pvvae.run.folder import read_config
 from pvvae.toy.shapes import BALLS
 from pvvae.workflows.study.outcomes import MARK, Arm, arm_name
 from pvvae.workflows.study.spec.entries import CONFIG, FLOPS, RATE_OF, Sets, StageEntry
-from pvvae.workflows.study.spec.expansion import SetsOf, Task
-from pvvae.workflows.study.spec.study import Study, read_study
+from pvvae.workflows.study.spec.expansion import Task
+from pvvae.workflows.study.spec.sections import Conditions, MergedStudy, merge_study
+from pvvae.workflows.study.spec.study import Study, decode_study
 from stages import program
 
 # --- Telling the study's own keys from those of its stages
@@ -143,7 +147,7 @@ Variant = tuple[str, str]
 PLAIN = "{}"
 
 
-def read_with_variables(path: Path, words: Sequence[str]) -> tuple[Study, SetsOf, Recipe]:
+def read_with_variables(path: Path, words: Sequence[str]) -> tuple[Study, StatedSets, Recipe]:
     """The study after its variables and its stages' keys have been applied.
 
     Args:
@@ -169,10 +173,17 @@ def read_with_variables(path: Path, words: Sequence[str]) -> tuple[Study, SetsOf
     own = [word for word in words if is_own(word) and word.partition("=")[0] not in declared]
     request = RecipeRequest.read([word for word in words if word not in own])
     typed, keys = request.variables, request.keys
-    given = {**(declared if isinstance(declared, Mapping) else {}), **typed}
-    asked = size_label(str(given.get("size", "full")))
+    given = {**(declared if isinstance(declared, Mapping) else {})}
+    nested = codec.apply_overrides({}, own).get("variables")
+    for name, value in nested.items() if isinstance(nested, Mapping) else ():
+        if name in ("size", "videos") and given.get(name) != value and user_wins(name, value):
+            given[name] = value
+    given |= typed
+    asked = _kind_of(str(given.get("size", "full")), path)
     on_balls = "videos" in given and names_balls(str(given["videos"]))
-    study = read_study(path, own, adapted=len(own) < len(words), size=asked, on_balls=on_balls)
+    conditions = Conditions(adapted=len(own) < len(words), size=asked, on_balls=on_balls)
+    merged = merge_study(path, own, conditions)
+    study = decode_study(merged.data, path)
     if (pipeline := study.variables.get(PIPELINE) if pipeline is None else pipeline) is not None:
         if typed:
             raise ConfigError(f"{next(iter(typed))}: comes from {pipeline}; leave one of them out")
@@ -182,14 +193,15 @@ def read_with_variables(path: Path, words: Sequence[str]) -> tuple[Study, SetsOf
         name: keys.pop(name, value) for name, value in study.variables.items() if name not in chosen
     }
     variables = chosen | typed
-    size = size_label(variables.get("size", "full"))
+    size = _kind_of(variables.get("size", "full"), path)
     labels = (size, f"{variables.get('backbone')}_{size}", f"{size}_{variables.get('optimizer')}")
     stated = {name: _filled(one.set, placeholders) for name, one in study.stages.items()}
     for label in labels:
         for name, overrides in stated.items():
             overrides.update(study.sizes.get(label, {}).get(name, {}))
     try:
-        sets, recipe = _recipe(study, stated, variables, keys)
+        design = partial(_stage, study, merged, size=size, variables=variables)
+        sets, recipe = _recipe(study, stated, variables, keys, design=design)
         recipe = recipe if pipeline is None else with_pipeline_data(recipe, study)
         study = without_empty_subsets(study, recipe)
     except ConfigError as error:
@@ -220,7 +232,28 @@ def read_with_variables(path: Path, words: Sequence[str]) -> tuple[Study, SetsOf
             found = {**sets[variant], **own}
         return _on_clips(_filled(found, placeholders), recipe)
 
-    return study, sets_of, recipe
+    changes = {variant: stage.changes for variant, stage in zip(sets, recipe.stages, strict=True)}
+    found = StatedSets(study, merged, sets_of, lambda arm, s: changes[_variant(study, arm, s)])
+    return study, found, recipe
+
+
+def _kind_of(size: str, study: Path) -> str:
+    """The name under which a study's sections apply to a size.
+
+    A study of an earlier release may have a section that is named after the user's own size file.
+    """
+    with prefixed(str(study)):
+        kind, stem = read_size(size or "full").kind or "", size_label(size)
+    if kind == stem:
+        return kind
+    plain = codec.read_yaml(study)
+    parts = [plain, *(plain.get(key) for key in ("with_variables", "with_balls"))]
+    sections = (found_at(part, key) for part in parts for key in ("sizes", "with_size"))
+    labels = [label for one in sections if isinstance(one, Mapping) for label in one]
+    named = {n for n in (kind, stem) if any(map(Conditions(size=n).has_size, labels))}
+    if stem in named and stem not in SHIPPED:
+        return stem
+    return kind if not named or user_wins("size.kind", kind) else stem
 
 
 def _places(study: Study, recipe: Recipe) -> dict[str, Any]:
@@ -265,14 +298,19 @@ def _latent_of(study: Study, arm: Arm) -> str | None:
 
 
 def _recipe(
-    study: Study, stated: Mapping[str, Sets], variables: Mapping[str, str], keys: Mapping[str, Any]
+    study: Study,
+    stated: Mapping[str, Sets],
+    variables: Mapping[str, str],
+    keys: Mapping[str, Any],
+    *,
+    design: Callable[[Variant, Sets], Stage],
 ) -> tuple[dict[Variant, Sets], Recipe]:
     """The overrides of every variant of the stages that have a config, and their recipe."""
     plain = [(name, PLAIN) for name, entry in study.stages.items() if entry.config is not None]
     found = dict.fromkeys(_variant(study, arm, name) for arm in study.arms for name, _ in plain)
     # The stages as they are declared come last, since the last VAE names the recipe.
     variants = [*(one for one in found if one[1] != PLAIN), *plain]
-    stages = [_stage(study, variant, stated[variant[0]], variables) for variant in variants]
+    stages = [design(variant, stated[variant[0]]) for variant in variants]
     if (
         "backbone" in variables
         and len({s.plain["backbone"].get("name") for s in stages if "backbone" in s.plain}) > 1
@@ -298,8 +336,9 @@ def _recipe(
     recipe = _as_named(recipe, variables.get("videos"))
     names, sets = {name for stage in stages for name in stage.names}, {}
     for variant, given, stage in zip(variants, stages, recipe.stages, strict=True):
-        typed = keys_for(given, keys, names=names)
+        typed, mine = keys_for(given, keys, names=names), users_values(stage.changes, stage.plain)
         later = {k: v for k, v in stated[variant[0]].items() if _is_late(k, v) and k not in typed}
+        later = {k: v for k, v in later.items() if k not in mine or mine[k].layer != "key"}
         if "images" in variables and stage.output == "image_vae":
             later.pop("data.train", None)
         sets[variant] = {key: value for key, value in stage.sets.items() if key != "run"} | later
@@ -313,18 +352,31 @@ def _is_late(key: str, value: Any) -> bool:
     return key in (FLOPS, RATE_OF) or is_relative(value)
 
 
-def _stage(study: Study, variant: Variant, stated: Sets, variables: Mapping[str, str]) -> Stage:
+def _stage(
+    study: Study,
+    merged: MergedStudy,
+    variant: Variant,
+    stated: Sets,
+    *,
+    size: str,
+    variables: Mapping[str, str],
+) -> Stage:
+    """A variant of a stage with the study's design, before any size or variable is applied."""
     name, shape = variant[0], json.loads(variant[1])
     sets = {key: value for key, value in stated.items() if not _is_late(key, value)}
-    sets |= {key: value for key, value in shape.items() if key == BUCKETS}
     config = config_named(str(shape.get(CONFIG, study.stages[name].config)))
     stage = Stage(config, label=name, latent=shape.get(LATENT), network=shape.get(NETWORK))
     if CONFIG in shape and (network := stage.plain.get("backbone")):  # a factor chose the network
-        size = size_label(variables.get("size", "full"))
         sets |= study.sizes.get(f"{network.get('name')}_{size}", {}).get(name, {})
     if "images" in variables and stage.output == "image_vae":
         sets.pop("data.train", None)  # it names a part of the videos
-    return stage.with_sets({"run": name} | sets)
+    places = merged.changes("stages", name, "set")
+    for label in filter(Conditions(size=size).has_size, study.sizes):
+        places += merged.changes("sizes", label, name)
+    places.sort(key=lambda place: place.author == "user")
+    shaped = {key: value for key, value in shape.items() if key == BUCKETS}
+    factor = Change("factor", "the cell's clips", shaped, "variable")
+    return stage.under(*attributed({"run": name} | sets, places), factor)
 
 
 def _with_frames(stage: Stage, sized: Stage, frames: Any) -> Stage:
@@ -335,7 +387,8 @@ def _with_frames(stage: Stage, sized: Stage, frames: Any) -> Stage:
             f"{CLIP_FRAMES}: is a number of frames for a stage that trains a VAE, got "
             f"{quoted(frames)} for {stage.label}"
         )
-    return stage.with_sets({BUCKETS: [with_frames(one, frames) for one in buckets(sized)]})
+    sets = {BUCKETS: [with_frames(one, frames) for one in buckets(sized)]}
+    return stage.under(Change("factor", f"{CLIP_FRAMES}={frames}", sets, "variable"))
 
 
 def _as_named(recipe: Recipe, videos: str | None) -> Recipe:

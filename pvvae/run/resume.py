@@ -13,7 +13,7 @@ from pathlib import Path
 from typing import Any
 
 from pvvae import config as codec
-from pvvae.config import apply_values
+from pvvae.config import apply_values, layers
 from pvvae.config.codec import find_config, restricted, shipped_name, with_defaults
 from pvvae.config.deepspeed_file import DEEPSPEED_KEY, deepspeed_beside, deepspeed_keys
 from pvvae.config.reading import read_config_file, read_object
@@ -41,16 +41,18 @@ class Request:
 
 
 CURRENT_REQUEST: ContextVar[Request | None] = ContextVar("request", default=None)
+CURRENT_CHANGES: ContextVar[Sequence[layers.Change]] = ContextVar("changes", default=())
 
 
 @contextmanager
-def recording(request: Request) -> Iterator[None]:
-    """Store ``request`` in the provenance of a run that begins inside this block."""
-    token = CURRENT_REQUEST.set(request)
+def recording(request: Request, changes: Sequence[layers.Change] = ()) -> Iterator[None]:
+    """Let a run that begins in this block store ``request``, and the origins of its values."""
+    tokens = CURRENT_REQUEST.set(request), CURRENT_CHANGES.set(changes)
     try:
         yield
     finally:
-        CURRENT_REQUEST.reset(token)
+        CURRENT_REQUEST.reset(tokens[0])
+        CURRENT_CHANGES.reset(tokens[1])
 
 
 def request_of(path: Path, sets: Mapping[str, Any]) -> Request:

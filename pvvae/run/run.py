@@ -29,6 +29,7 @@ from arch.ranges import Seed
 from arch.registry import file_name
 from pvvae import config as codec
 from pvvae import distributed, formats
+from pvvae.config.layers import ORIGINS, forget_changes, with_origins
 from pvvae.files import raise_if_unwritable, write_json, write_text
 from pvvae.run.completeness import FINISHED, lost_file, record_results
 from pvvae.run.data_seen import DATA_SEEN, data_named, data_seen, index_digest, value_at
@@ -57,6 +58,7 @@ from pvvae.run.processes import lock_folder, unlock_folder
 from pvvae.run.progress import say
 from pvvae.run.readers import STARTED_AT, note_reader
 from pvvae.run.resume import (
+    CURRENT_CHANGES,
     CURRENT_REQUEST,
     MIGRATED,
     changes,
@@ -229,6 +231,9 @@ class Run:
             self._record_changes(changed)
         write_text(self.folder / "config.yaml", yaml.safe_dump(self._plain, sort_keys=False))
         if not (self.folder / "provenance.json").exists():
+            if sources := CURRENT_CHANGES.get():
+                write_text(self.folder / ORIGINS, with_origins(self._plain, sources))
+            forget_changes(self.folder)
             interface = DECLARED.get(file_name(type(config)))
             declared = {INTERFACE: asdict(interface)} if interface else {}
             facts = {STOPS_COLLAPSE: True, STARTED_AT: os.path.abspath(self.folder)}

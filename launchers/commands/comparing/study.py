@@ -2,6 +2,7 @@
 
 import argparse
 import sys
+from contextlib import redirect_stdout
 from pathlib import Path
 from typing import TYPE_CHECKING, TextIO
 
@@ -21,7 +22,7 @@ examples:
   pvvae study configs/studies/prediction.yaml videos=DIR size=small    the paper's claim on DIR
   pvvae study configs/studies/backbones.yaml videos=DIR size=small     CNN against Transformer
   pvvae study configs/studies/scaling_law.yaml videos=DIR size=small   which size, how many steps
-  pvvae study configs/studies/table4.yaml --dry-run          lists cells, runs, time and commands
+  pvvae study configs/studies/table4.yaml --dry-run          its cost and its runs
   pvvae study configs/studies/table4.yaml --at-once 2        runs it; run it again to continue
   pvvae study configs/studies/table4.yaml --slurm slurm.partition=gpu slurm.at_once=8
   pvvae study configs/studies/table4.yaml --seeds 0 1 2 3    a fourth seed, nothing repeated
@@ -85,7 +86,16 @@ def add(commands: "Commands") -> None:
     )
     study.add_argument("--slurm", action="store_true", help="submit runs as arrays of jobs")
     study.add_argument(
-        "--dry-run", action="store_true", help="print what would be done; do nothing"
+        "--dry-run", action="store_true", help="print the cost and the runs; start nothing"
+    )
+    study.add_argument(
+        "--commands", action="store_true", help="a dry run that also lists every cell and command"
+    )
+    study.add_argument(
+        "--show-config",
+        metavar="STAGE",
+        help="print a stage's config in the first cell, or in the one that --only names, with the "
+        "origin of each value; start nothing",
     )
     study.add_argument(
         "--report",
@@ -128,6 +138,9 @@ def _study(arguments: argparse.Namespace) -> int:
     overrides = list(arguments.overrides)
     if arguments.at_once is not None:
         overrides.append(write_override("at_once", arguments.at_once))
+    if arguments.show_config is not None:
+        return _show_config(arguments)
+    arguments.dry_run |= arguments.commands
     asked = read(arguments.file, overrides, seeds=arguments.seeds, only=arguments.only)
     if arguments.out is not None and not arguments.report:
         raise ConfigError("--out: is for --report; to run the study elsewhere, give folder=...")
@@ -158,10 +171,11 @@ def _study(arguments: argparse.Namespace) -> int:
     if arguments.slurm:
         _examine(asked if arguments.dry_run else _fresh(asked, arguments), arguments)
         return 0
-    if arguments.dry_run or not arguments.report:
-        print("\n".join(plan_lines(asked, commands=arguments.dry_run)), flush=True)
     if arguments.dry_run:
         _examine(asked, arguments)
+    if arguments.dry_run or not arguments.report:
+        print("\n".join(plan_lines(asked, commands=arguments.commands)), flush=True)
+    if arguments.dry_run:
         _warn(warnings, sys.stdout)  # last, since the plan may have hundreds of lines
         again = asked.again.replace("{", "{{").replace("}", "}}")  # it is used as a template
         arguments.made, arguments.then = "nothing was run", (again,)
@@ -181,6 +195,22 @@ def _study(arguments: argparse.Namespace) -> int:
     fresh = _fresh(asked, arguments)
     _examine(fresh, arguments)
     return _run(fresh, asked, arguments)
+
+
+def _show_config(arguments: argparse.Namespace) -> int:
+    """Print one run's config as YAML. Only that goes to stdout, so it can be saved as a file."""
+    with redirect_stdout(sys.stderr):  # DeepSpeed prints as it is imported
+        from launchers.studies.request import read
+        from launchers.studies.show import explained_config
+
+        asked = read(
+            arguments.file, arguments.overrides, seeds=arguments.seeds, only=arguments.only
+        )
+        text = explained_config(asked, arguments.show_config)
+    _warn([*asked.problems, *asked.notes], sys.stderr)
+    print(text, end="")
+    arguments.made = ""
+    return 0
 
 
 def _warn(lines: list[str], file: TextIO) -> None:

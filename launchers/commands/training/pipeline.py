@@ -34,6 +34,7 @@ pipeline stops. Run it again to continue from there.
 Every pipeline takes these:
   key.path=value        a config key, for every stage that has it
   STAGE.key.path=value  a config key for one stage, such as predictive.steps=1000
+  until=STAGE           stop after that stage, and score and report what exists
   tune=true             measure the fastest options once for each training stage, and use them
   slurm.option=value    with --slurm, an option of sbatch, such as slurm.partition=gpu
   slurm.image=FILE      with --slurm, the container image in which every job runs
@@ -51,6 +52,8 @@ The paper's pipelines, in configs/cnn and configs/vit, also take these variables
   resolution=HxW   height and width of the clips in all stages, such as 144x256
   latent=t4s8c16   compress time by 4 and space by 8, into 16 channels; the paper has t4s16c64
   backbone=FILE    a YAML file with any registered network, or one of cnn, vit, vit_plus and rae
+  init=MODEL       fine-tune this VAE on the videos, and train a new Latte on its latents
+  vae=MODEL        train no VAE, but train and score Latte on the latents of this one
   text=true        train Latte on captions instead of classes
   recipe=fast      fewer GPU-hours for the same steps and clips; changes the numbers a little
   optimizer=muon   another optimizer for the VAE and Latte; the paper has adamw
@@ -113,8 +116,8 @@ def add(commands: "Commands") -> None:
     pipeline.add_argument(
         "--show-config",
         metavar="STAGE",
-        help="print the resolved config of a stage, named by its stage or run folder; start "
-        "nothing",
+        help="print the resolved config of a stage, named by its stage or run folder, with the "
+        "origin of each value; start nothing",
     )
     add_no_check(pipeline)
     add_deepspeed_options(pipeline)
@@ -154,15 +157,11 @@ def _pipeline(arguments: argparse.Namespace) -> int:
 
 def _show_config(pipeline: "Pipeline", name: str) -> None:
     """Print one stage's config as YAML. Only that goes to stdout, so it can be saved as a file."""
-    import yaml
-
-    from stages import program
-
     with redirect_stdout(sys.stderr):  # DeepSpeed prints as it is imported
-        plain = program.resolved(_stage_named(pipeline, name).load())
+        text = _stage_named(pipeline, name).explained()
     for line in (*pipeline.notes, *pipeline.problems):
         print(f"pvvae: {one_line(line)}", file=sys.stderr)
-    print(yaml.safe_dump(plain, sort_keys=False, default_flow_style=None), end="")
+    print(text, end="")
 
 
 def _stage_named(pipeline: "Pipeline", name: str) -> "StageCommand":

@@ -9,6 +9,7 @@ from launchers.jobs.command import StageCommand
 from launchers.pipelines.pipeline import read_pipeline
 from launchers.slurm import batches
 from pvvae.config import read_overrides
+from pvvae.config.layers import changes_of_run
 from pvvae.run.resume import recording
 from stages import program
 
@@ -38,7 +39,8 @@ def run_stages_here(monkeypatch):
         if not stage.already_finished():
             started.append(Path(stage.config.run).name)
             stage.config.check(1)
-            with recording(stage.request):
+            changes = changes_of_run(Path(stage.config.run), command.config, command.sets)
+            with recording(stage.request, changes):
                 stage.run(stage.config)
         return 0
 

@@ -1,13 +1,18 @@
 """Runs and result files side by side, in any format."""
 
-from collections.abc import Callable, Sequence
+import json
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
+from pvvae.config.overrides import dotted
 from pvvae.config.reading import read_object
 from pvvae.errors import ConfigError, one_line
 from pvvae.metrics.results import FILE
 from pvvae.metrics.score_catalog import ENDS, LABELS, VALIDATION_FILE
+from pvvae.run.folder import is_run, read_config
+from pvvae.run.inputs import inputs_of
 from pvvae.workflows.pages.html_shell import Section, shell
 from pvvae.workflows.report.runs.run_records import RunRecord, find_records, short_names
 from pvvae.workflows.report.tables.formats import (
@@ -87,9 +92,50 @@ def comparison(paths: Sequence[Path], *, format: str = "text", anyway: bool = Fa
         scores,
         [ScoredSubject(name=name, found=found) for name, found in named],
         differences=by_score(scores, named),
-        remarks=[*described(named), *damage],
+        remarks=[
+            *described(named),
+            *damage,
+            *_differing_settings(dict(zip(names, paths, strict=True))),
+        ],
     )
     return FORMATS[format](sideways(table))
+
+
+def _differing_settings(paths: Mapping[str, Path]) -> Iterator[str]:
+    """Yield a line for each setting in which the runs, or the runs that they read, differ."""
+    found = {name: _settings_of(path) for name, path in paths.items() if path.is_dir()}
+    lines: dict[tuple[str, str], list[str]] = {}
+    for stage in dict.fromkeys(stage for stages in found.values() for stage in stages):
+        runs = {name: stages[stage] for name, stages in found.items() if stage in stages}
+        for key in dict.fromkeys(key for plain in runs.values() for key in plain):
+            values = {
+                name: json.dumps(plain.get(key), ensure_ascii=False) for name, plain in runs.items()
+            }
+            section, _, last = key.rpartition(".")
+            is_other_network = (
+                len({str(plain.get(f"{section}.name")) for plain in runs.values()}) > 1
+            )
+            is_own_key = last != "name" and not all(key in plain for plain in runs.values())
+            if len(set(values.values())) > 1 and not (is_other_network and is_own_key):
+                listed = ", ".join(f"{value} in {name}" for name, value in values.items())
+                lines.setdefault((key, listed), []).append(stage)
+    for (key, listed), stages in lines.items():
+        yield f"The setting {key} of {', '.join(stages)} is {listed}."
+
+
+def _settings_of(folder: Path) -> dict[str, dict[str, Any]]:
+    """By stage, the settings of the runs in a folder and of those that they were made from."""
+    found: dict[str, dict[str, Any]] = {}
+    runs = [folder] if is_run(folder) else sorted(filter(is_run, folder.glob("[!.]*")))
+    for run in runs:
+        with suppress(ConfigError):
+            plain = read_config(run)
+            if (stage := str(plain.get("stage"))) not in found:
+                read = {key: Path(one.name) for key, one in inputs_of(plain, run=run).items()}
+                read = {key: path for key, path in read.items() if is_run(path)}
+                found[stage] = {k: v for k, v in dotted(plain).items() if k not in ("run", *read)}
+                runs += read.values()
+    return found
 
 
 def _column(path: Path) -> tuple[dict[str, dict[str, Any]], str]:

@@ -19,15 +19,15 @@ pvvae ``command``, with the placeholder ``{run}`` for its folder and one for eac
 
 import itertools
 import math
-from collections.abc import Iterator, Mapping, Sequence
-from contextlib import contextmanager
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Annotated, Any
 
 from arch.ranges import Count, Number, Positive, Range, Seed
 from pvvae import config as codec
-from pvvae.errors import ConfigError
+from pvvae.config.layers import overlap
+from pvvae.errors import ConfigError, prefixed
 from pvvae.workflows.study.outcomes import Arm, arm_name, plain_name
 from pvvae.workflows.study.spec.entries import (
     FLOPS,
@@ -44,6 +44,7 @@ from pvvae.workflows.study.spec.entries import (
     known,
     references,
 )
+from pvvae.workflows.study.spec.sections import Conditions, merge_study
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -75,10 +76,10 @@ class DeclaredStudy:
     """Overrides of this study file that apply whenever the command line sets a variable or a
     stage's key; a null entry removes a stage, a factor's value, a measure or a Slurm option. It
     lets a study on the paper's data run on other videos, or at another size."""
-    with_size: dict[str, dict[str, Any]] = field(default_factory=dict)
+    with_size: dict[str, dict[str, Any] | str | None] = field(default_factory=dict)
     """Overrides of this study file for each value of ``size=``, applied after ``with_variables``
-    and in the same way. It gives a study other stages, rows or measures at that size."""
-    with_balls: dict[str, Any] = field(default_factory=dict)
+    and in the same way. The name of another study's file puts that one in this file's place."""
+    with_balls: dict[str, Any] | str = field(default_factory=dict)
     """Overrides of this study file for ``videos=toy:balls``, which take the place of those in
     ``with_size``."""
     optional: dict[str, dict[str, Any]] = field(default_factory=dict)
@@ -265,15 +266,6 @@ def check_size(study: DeclaredStudy, num_seeds: int) -> None:
         )
 
 
-@contextmanager
-def _at(where: str) -> Iterator[None]:
-    """Prefix the message of a ``ConfigError`` with the key ``where``."""
-    try:
-        yield
-    except ConfigError as error:
-        raise ConfigError(f"{where}: {error}") from None
-
-
 def _check_whole(study: DeclaredStudy) -> None:
     if not (study.stages and study.factors and study.measures and study.seeds):
         raise ConfigError("a study needs at least one stage, factor, measure and seed")
@@ -284,9 +276,9 @@ def _check_whole(study: DeclaredStudy) -> None:
 
 def _check_laws(study: DeclaredStudy) -> None:
     for name, law in study.laws.items():
-        with _at(f"laws.{name}.stage"):
+        with prefixed(f"laws.{name}.stage"):
             known(law.stage, [n for n, one in study.stages.items() if one.config], "stage")
-        with _at(f"laws.{name}.subset"):
+        with prefixed(f"laws.{name}.subset"):
             known(law.subset, references(study.stages[law.stage].set), "stage that it reads")
 
 
@@ -295,18 +287,18 @@ def _check_stages(study: DeclaredStudy) -> None:
     for name, entry in study.stages.items():
         if not name.isidentifier():
             raise ConfigError(f"stages.{name}: a name has letters, digits and _, got {name!r}")
-        with _at(f"stages.{name}.set"):
+        with prefixed(f"stages.{name}.set"):
             _check_keys(study, entry, entry.set)
             for other in references(entry.set):
                 known(other, study.stages, "stage")
-        with _at(f"stages.{name}.after"):
+        with prefixed(f"stages.{name}.after"):
             for other in entry.after:
                 known(other, study.stages, "stage")
-        with _at(f"stages.{name}.sweep.by"):
+        with prefixed(f"stages.{name}.sweep.by"):
             for factor in (entry.sweep and entry.sweep.by) or ():
                 known(factor, study.factors, "factor")
     for size, changes in study.sizes.items():
-        with _at(f"sizes.{size}"):
+        with prefixed(f"sizes.{size}"):
             if not study.variables:
                 raise ConfigError("needs `variables`, such as variables: {size: full}")
             for stage, keys in changes.items():
@@ -314,7 +306,7 @@ def _check_stages(study: DeclaredStudy) -> None:
                 _check_keys(study, study.stages[stage], keys)
     for factor, values in study.factors.items():
         for label, changes in values.items():
-            with _at(f"factors.{factor}.{label}"):
+            with prefixed(f"factors.{factor}.{label}"):
                 for stage, keys in changes.items():
                     for named in (stage, *references(keys)):
                         known(named, study.stages, "stage")
@@ -329,7 +321,7 @@ def _check_keys(study: DeclaredStudy, entry: StageEntry, keys: Sets) -> None:
         if key == RATE_OF and entry.config and value is not None:
             if entry.sweep is None or not isinstance(value, str | dict):
                 raise ConfigError(f"{key}: names a cell, as a claim does, in a stage with `sweep`")
-            with _at(key):
+            with prefixed(key):
                 study.arm(labelled(value))
         if key == "run":
             raise ConfigError("run: a study names its runs' folders itself")
@@ -345,7 +337,7 @@ def _check_overlaps(study: DeclaredStudy) -> None:
         for (stage, key), (stage_too, key_too) in itertools.product(
             _touched(study, one), _touched(study, other)
         ):
-            if stage == stage_too and _overlap(key, key_too):
+            if stage == stage_too and overlap(key, key_too):
                 raise ConfigError(
                     f"factors {one!r} and {other!r} both set {key} of stage {stage!r}; a cell "
                     "would have only one of them"
@@ -359,29 +351,25 @@ def _touched(study: DeclaredStudy, factor: str) -> list[tuple[str, str]]:
     return list(dict.fromkeys(found))
 
 
-def _overlap(one: str, other: str) -> bool:
-    return f"{one}.".startswith(f"{other}.") or f"{other}.".startswith(f"{one}.")
-
-
 def _check_questions(study: DeclaredStudy) -> None:
     """Check that measures, costs, claims and the answer name only what the study defines."""
-    with _at("baseline"):
+    with prefixed("baseline"):
         study.arm(study.baseline)
     for what, readings in (("measures", study.measures), ("costs", study.costs)):
         for name, reading in readings.items():
-            with _at(f"{what}.{name}.stage"):
+            with prefixed(f"{what}.{name}.stage"):
                 known(reading.stage, study.stages, "stage")
     for name, measure in study.measures.items():
         if measure.untrained is not None:
-            with _at(f"measures.{name}.untrained"):
+            with prefixed(f"measures.{name}.untrained"):
                 known(measure.untrained, study.measures, "measure")
     if study.data is not None:
-        with _at("data"):
+        with prefixed("data"):
             known(study.data, study.stages, "stage")
     for number, claim in enumerate(study.claims):
-        with _at(f"claims[{number}]"):
+        with prefixed(f"claims[{number}]"):
             _check_claim(study, claim)
-    with _at("answer"):
+    with prefixed("answer"):
         _check_answer(study)
 
 
@@ -402,7 +390,7 @@ def _check_sides(study: DeclaredStudy, claim: ClaimEntry) -> None:
     cells = [arm_name(arm) for arm in study.arms]
     places = [{claim.over: value} for value in study.factors[claim.over]] if claim.over else [{}]
     for where in ("arm", "against"):
-        with _at(where):
+        with prefixed(where):
             for place in places:
                 known(arm_name({**study.arm(getattr(claim, where)), **place}), cells, "cell")
 
@@ -459,7 +447,7 @@ def _check_answer(study: DeclaredStudy) -> None:
 def _check_cells(study: DeclaredStudy) -> None:
     """Check that no two cells share an outcome file, and that ``paper`` names existing cells."""
     for number, cell in enumerate(study.cells):
-        with _at(f"cells[{number}]"):
+        with prefixed(f"cells[{number}]"):
             study.arm(cell)
     files: dict[str, str] = {}
     for arm in study.arms:
@@ -473,7 +461,7 @@ def _check_cells(study: DeclaredStudy) -> None:
     if len(files) < len(study.arms):
         raise ConfigError("cells: a cell is listed twice")
     for name in study.paper:
-        with _at("paper"):
+        with prefixed("paper"):
             known(name, files.values(), "cell")
 
 
@@ -506,24 +494,12 @@ def read_study(
     Raises:
         ConfigError: for anything wrong with it.
     """
-    data = codec.read_yaml(path)
-    if adapted:
-        data = _merged(data, data.get("with_variables"))
-    if on_balls and data.get("with_balls"):
-        data = _merged(data, data["with_balls"])
-    elif isinstance(by_size := data.get("with_size"), Mapping):
-        data = _merged(data, by_size.get(size))
-    wanted = codec.apply_overrides(data, overrides).get("include") or []
-    for name in map(str, wanted if isinstance(wanted, list) else [wanted]):
-        parts = codec.decode(dict[str, Any], data.get("optional") or {}, f"{path}: optional")
-        if name not in parts:
-            remedy = f"choose from {', '.join(parts)}" if parts else "leave it out"
-            raise ConfigError(f"{path}: include: there is no optional part {name!r}; {remedy}")
-        data = _merged(data, parts[name])
-    if data.get("added"):
-        data = _merged(data, codec.apply_overrides(data, overrides).get("added"))
-    data = codec.apply_overrides(data, overrides)
-    data["laws"] = _without_nulls(data.get("laws"), 1)
+    conditions = Conditions(adapted=adapted, size=size, on_balls=on_balls)
+    return decode_study(merge_study(path, overrides, conditions).data, path)
+
+
+def decode_study(data: Mapping[str, Any], path: Path) -> Study:
+    """Check the merged keys of the study in ``path``. Raises as :func:`read_study` does."""
     if data.get("laws") and any(data.get(key) for key in MADE_BY_LAWS):
         raise ConfigError(f"{path}: laws: make their own {', '.join(MADE_BY_LAWS)}; remove those")
     if "factors" not in data and not data.get("laws"):
@@ -533,17 +509,3 @@ def read_study(
         return codec.decode(Study, {key: v for key, v in data.items() if v is not None})
     except ConfigError as error:
         raise ConfigError(f"{path}: {error}") from None
-
-
-def _merged(data: dict[str, Any], changes: Any) -> dict[str, Any]:
-    if not isinstance(changes, Mapping):
-        return data
-    merged = codec.merge(data, changes)
-    depths = {"stages": 1, "measures": 1, "costs": 1, "sizes": 1, "slurm": 1, "factors": 3}
-    return {key: _without_nulls(value, depths.get(key, 0)) for key, value in merged.items()}
-
-
-def _without_nulls(value: Any, depth: int) -> Any:
-    if not (depth and isinstance(value, Mapping)):
-        return value
-    return {k: _without_nulls(part, depth - 1) for k, part in value.items() if part is not None}

@@ -1,0 +1,124 @@
+"""Where the values of a study's runs come from, and whether the user's values reach any of them."""
+
+from collections import defaultdict
+from collections.abc import Callable, Iterator, Sequence
+from dataclasses import dataclass, replace
+from typing import Any
+
+from launchers.studies.resolver import is_relative
+from pvvae.config import apply_values
+from pvvae.config.layers import Change, found_at, is_placeholder, user_wins, users_values
+from pvvae.config.overrides import dotted, write_override
+from pvvae.errors import ConfigError
+from pvvae.workflows.study.outcomes import Arm, arm_name
+from pvvae.workflows.study.spec.entries import BASELINE, FLOPS, Sets
+from pvvae.workflows.study.spec.sections import MergedStudy
+from pvvae.workflows.study.spec.study import Study
+from pvvae.workflows.study.spec.variations import RATE
+
+
+def attributed(sets: Sets, places: Sequence[Change]) -> list[Change]:
+    """Split a stage's overrides by the places that give them, and keep their order."""
+    leaves = [(place, dotted(place.sets)) for place in reversed(places)]
+
+    def place_of(path: str, value: Any) -> Change:
+        given = (
+            p
+            for p, own in leaves
+            if path in own and (own[path] == value or is_placeholder(own[path]))
+        )
+        return next(given, Change("design", "the study", {}))
+
+    changes = []
+    for key, value in sets.items():
+        parts = [
+            replace(place_of(*item), sets=dict([item])) for item in dotted({key: value}).items()
+        ]
+        is_whole = len({part.origin for part in parts}) == 1 or "name" in value
+        changes += [replace(parts[0], sets={key: value})] if is_whole else parts
+    return changes
+
+
+@dataclass(frozen=True)
+class StatedSets:
+    """What each cell sets in a stage, before relative values and budgets are worked out."""
+
+    study: Study
+    merged: MergedStudy
+    sets_of: Callable[[Arm, str], Sets]
+    before_factors: Callable[[Arm, str], Sequence[Change]]
+
+    @classmethod
+    def without_variables(cls, study: Study, merged: MergedStudy) -> "StatedSets":
+        """Those of a study whose stages have only the keys that it states."""
+
+        def design(_: Arm, stage: str) -> list[Change]:
+            return attributed(study.stages[stage].set, merged.changes("stages", stage, "set"))
+
+        return cls(study, merged, study.sets, design)
+
+    def __call__(self, arm: Arm, stage: str) -> Sets:
+        """The overrides of one cell in one stage."""
+        return self.sets_of(arm, stage)
+
+    def changes(self, arm: Arm, stage: str) -> list[Change]:
+        """The places from which a cell's stage takes its overrides."""
+        arm = {factor: label for factor, label in arm.items() if factor in self.study.factors}
+        factors = (
+            Change(
+                "factor", f"{factor} is {label}", self.study.factors[factor][label].get(stage, {})
+            )
+            for factor, label in arm.items()
+        )
+        return [*self.before_factors(arm, stage), *factors]
+
+    def notes(self) -> Iterator[str]:
+        """Yield a line for each of the user's values that only some of its runs can take.
+
+        Raises:
+            ConfigError: for one that none can take. A size's file serves many studies, and so
+                only gets a line.
+        """
+        reached, missed = set(), defaultdict(list)
+        for stage in (name for name, entry in self.study.stages.items() if entry.config):
+            for arm in self.study.arms:
+                for given, path, value, why in self._fates(arm, stage):
+                    key = given.layer, given.source, write_override(path, value)
+                    if why:
+                        missed[key].append(why)
+                    else:
+                        reached.add(key)
+        for key, reasons in missed.items():
+            (layer, source, word), why = key, "; ".join(dict.fromkeys(reasons))
+            if key in reached or layer in ("size", "config"):
+                yield f"{word} does not hold in every run, since {why}"
+            elif user_wins(*word.split("=", 1)):
+                raise ConfigError(
+                    f"{source}: no run would have {word}, since {why}; leave it out, or change that"
+                )
+
+    def _fates(self, arm: Arm, stage: str) -> Iterator[tuple[Change, str, Any, str]]:
+        """Each of the user's values for a cell's stage, and why it does not hold there, if so."""
+        changes, before = self.before_factors(arm, stage), dict[str, Any]()
+        if not any(change.author == "user" for change in changes):
+            return
+        for change in changes:
+            before = apply_values(before, change.sets)
+        final, entry = apply_values(before, self(arm, stage)), self.study.stages[stage]
+        budget = final.get(FLOPS, entry.flops)
+        has_budget = budget and not (budget == BASELINE and arm == self.study.arm({}))
+        for path, given in users_values(changes, before).items():
+            value, now, why = found_at(before, path), found_at(final, path), ""
+            if now != value and not (is_placeholder(value) or is_relative(now)):
+                why = f"the cell {arm_name(arm)!r} sets its own in {stage}"
+            elif path == "steps" and has_budget:
+                why = f"the steps of {stage} follow from its {FLOPS}"
+            elif path == RATE and entry.sweep and entry.sweep.rates:
+                why = f"stages.{stage}.sweep.rates lists the rates to choose from"
+            # Whoever writes a study's rows knows that they replace the values of its stages.
+            is_designed = given.layer != "key" and self._has_own_rows
+            yield given, path, value, "" if is_designed else why
+
+    @property
+    def _has_own_rows(self) -> bool:
+        return any(one.author == "user" for one in self.merged.changes("factors"))

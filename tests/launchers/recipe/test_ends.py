@@ -1,0 +1,146 @@
+"""A pipeline starts from a model, stops at a stage, and is refused if its chain is broken."""
+
+import itertools
+import random
+from pathlib import Path
+
+import pytest
+from PIL import Image
+
+from launchers import cli
+from pvvae.config.layers import ORIGINS
+from pvvae.run.folder import read_config
+from tests.launchers.pipelines.pipelines import run_stages_here
+from tests.launchers.recipe.conftest import paper, write_videos
+from tests.stages.tiny_text import write_encoder
+from tests.toy_clips import moving_pattern
+
+SIZE = """
+extends: configs/sizes/mini.yaml
+text: {model: t5, tokens: 4}
+networks:
+  vit: {backbone: {width: 16, heads: 1, encoder_blocks: 1, decoder_blocks: 1}}
+  cnn: {backbone: {head_dim: 8}}
+set:
+  steps: 2
+  num: 2
+  fvd_side: 32
+  controls: false
+  held_out: {clips: 1}
+  data: {buckets: [{frames: 17, height: 32, width: 32, batch: 1}]}
+  objective: {weight_lpips: 0.0}
+  optimizer: {warmup: 0}
+  discriminator_optimizer: {warmup: 0}
+  latte: {batch: 2, denoiser: {depth: 2, width: 16, heads: 1}, early: {num: 0}}
+  generate: {sampler: {steps: 1}}
+  evaluate_reconstruction: {artefact_clips: 0}
+"""
+WORDS = ["videos=videos", "size=two.yaml"]
+SCORING = ["samples", "evaluate_reconstruction", "evaluate_generation"]
+
+
+def run(*words):
+    return cli.main(["pipeline", "configs/vit/pipeline.yaml", *WORDS, *words])
+
+
+@pytest.fixture(autouse=True)
+def started(_empty_folder, group, monkeypatch):
+    Path("two.yaml").write_text(SIZE)
+    write_videos(count=4, frames=40)
+    return run_stages_here(monkeypatch)
+
+
+def test_a_pipeline_stops_goes_on_and_is_fine_tuned(started, capsys):
+    assert run("until=predictive") == 0
+    assert started == ["image_pretrain", "predictive", "evaluate_reconstruction"]
+    assert Path("runs/vit_two/report/index.html").is_file()
+    origins = Path("runs/vit_two/predictive", ORIGINS).read_text()
+    assert "steps: 2  # size: two.yaml, set" in origins
+    assert run() == 0 and started[3:] == ["decoder_finetune", "latents", "latte", *SCORING]
+    started.clear()
+    assert run("init=runs/vit_two", "predictive.optimizer.lr=1e-4") == 0
+    assert started == ["predictive", "decoder_finetune", "latents", "latte", *SCORING]
+    tuned = Path("runs/vit_two_from_vit_two")
+    starts = [
+        read_config(tuned / name)["init"] for name in ("predictive", "decoder_finetune", "latte")
+    ]
+    assert starts == ["runs/vit_two/decoder_finetune", f"{tuned}/predictive", None]
+    assert cli.main(["compare", "runs/vit_two", str(tuned)]) == 0
+    assert "optimizer.lr of predictive is 0.008 in vit_two, 0.0001" in capsys.readouterr().out
+
+
+def test_a_given_vae_is_not_trained(started):
+    assert run("vae=box:lapped_cnn") == 0 and started == ["latents", "latte", *SCORING]
+
+
+@pytest.mark.parametrize(
+    ("words", "reason"),
+    [
+        ("generate.vae=box:vit", "box:vit has another encoder"),
+        ("decoder.init=runs/vit_two/image_pretrain", "decoder_finetune has another encoder"),
+        ("decoder.backbone.width=32", "has another network (backbone.width: 16 != 32)"),
+        ("denoiser.latent_channels=3", "has latents of 16 channels"),
+        ("denoiser.num_classes=7", "has 0 classes"),
+        ("generate.classes=[cat]", "will learn no class 'cat'"),
+        ("generate.sampler.guidance=2", "needs a Latte with classes"),
+        ("extract_latents.frames=16", "1 + n * 4"),
+        ("vae=box:vit predictive.steps=3", "is for a stage that vae= skips"),
+        ("until=late", "no stage is called 'late'"),
+    ],
+)
+def test_a_broken_chain_is_refused_before_anything_runs(words, reason, started, capsys):
+    assert run(*words.split()) == 2
+    assert reason in capsys.readouterr().err and not started and not Path("data").exists()
+
+
+def test_on_slurm_only_the_jobs_between_both_ends_are_submitted(capsys):
+    assert run("vae=box:vit", "until=latte", "--slurm", "--dry-run") == 0
+    script = capsys.readouterr().out
+    stages = ("predictive", "extract_latents", "latte", "generate", "evaluate_reconstruction")
+    assert [f"vit/{name}.yaml" in script for name in stages] == [False, True, True, False, True]
+
+
+VARIABLES = (
+    "videos=toy:balls", "images=stills", "backbone=cnn", "latent=t2s8c8", "resolution=32x48",
+    "text=true", "recipe=fast", "optimizer=adamw", "frames=21", "fps=20", "frame_stride=2",
+    "camera_motion=0.5", "init=box:balls", "vae=box:lapped_cnn", "until=predictive",
+)  # fmt: skip
+
+
+@pytest.mark.matrix
+@pytest.mark.timeout(3000)
+def test_every_pair_of_variables_samples_or_is_refused(started, capsys):
+    """The pairs that the check accepts are packed into a few pipelines, which must all finish."""
+    write_encoder(Path("t5"))
+    Path("stills").mkdir()
+    for number, video in enumerate(Path("videos").glob("*.mp4")):
+        video.with_suffix(".txt").write_text("a red square")
+        Image.fromarray(moving_pattern(number, frames=1, size=64)[0]).save(f"stills/{number}.png")
+
+    def words_of(chosen):
+        return [*chosen, *["prepare.clips=8", "prepare.held_out=2"] * (VARIABLES[0] in chosen)]
+
+    def is_accepted(chosen):
+        status = run(*words_of(chosen), "--dry-run", "--no-check")
+        return status == 0 and not paper(*WORDS, *words_of(chosen), network="vit").problems
+
+    pairs = list(itertools.combinations(VARIABLES, 2))
+    accepted = {frozenset(pair) for pair in pairs if is_accepted(pair)}
+    left, draw, runs = set(accepted), random.Random(0), 0
+    while left:
+        chosen = set(min(left, key=sorted))
+        others = draw.sample(VARIABLES, len(VARIABLES))
+        for word in sorted(others, key=lambda w: -sum({w, one} in left for one in chosen)):
+            chosen |= {word} if all({word, one} in accepted for one in chosen) else set()
+        runs += 1
+        for words in (chosen, chosen - {VARIABLES[-1]}):
+            assert run(*words_of(words), f"folder=runs/{runs}") == 0, (
+                words,
+                capsys.readouterr().err[-600:],
+            )
+        assert Path(f"runs/{runs}/samples/clips/000001.npy").is_file()
+        left = {pair for pair in left if not pair <= chosen}
+    refused = [pair for pair in pairs if set(pair) not in accepted]
+    with capsys.disabled():
+        print(f"{len(accepted)} pairs sample in {runs} pipelines; refused: {refused}")
+    assert len(refused) < len(VARIABLES) + 2

@@ -1,0 +1,169 @@
+"""A value that the user gives reaches its stage or is refused, and shows where it came from."""
+
+import json
+import os
+import random
+from pathlib import Path
+
+import pytest
+import yaml
+
+from launchers import cli
+from launchers.pipelines.pipeline import read_pipeline
+from launchers.studies.request import read
+from pvvae.config import apply_values, read_yaml
+from pvvae.config.codec import SHIPPED_CONFIGS
+from pvvae.config.layers import found_at
+from pvvae.config.overrides import write_override
+from pvvae.errors import ConfigError
+from pvvae.files import write_json, write_text
+from stages import program
+from tests.launchers.recipe.conftest import configs_of, paper, write_videos
+
+PREDICTION = "configs/studies/prediction.yaml"
+SEEDS = int(os.environ.get("PVVAE_TEST_SEEDS", 2))
+IN_STUDY = {"predictive": "vae", "extract_latents": "latents", "latte": "latte"}
+VALUES = {
+    "predictive": {
+        "steps": 7777, "optimizer.lr": 0.00123, "objective.weight_kl": 0.007, "data.slots": 32,
+        "objective.max_drop_ratio": 0.6, "held_out.clips": 7, "objective.lpips_frames": 3,
+        "loop.evaluate_every": 700, "data.resize": "pillow", "backbone.latent_channels": 12,
+    },
+    "extract_latents": {"num": 77, "crops": 3, "batch": 7},
+    "latte": {
+        "steps": 9999, "denoiser.depth": 10, "optimizer.lr": 0.00321, "early.num": 17, "slots": 8,
+        "optimizer.schedule": "cosine", "history": 0.3, "early.batch": 5,
+    },
+}  # fmt: skip
+
+
+def file(name, **keys):
+    Path(name).write_text(yaml.safe_dump(keys))
+    return name
+
+
+def study(name, *words):
+    path = SHIPPED_CONFIGS.parent / name if name.startswith("configs/") else Path(name)
+    return read(path, words, seeds=None, only=None)
+
+
+def values_in(asked, stage, key):
+    commands = (asked.command(cell.runs[stage]) for cell in asked.whole.cells)
+    return {found_at(apply_values(read_yaml(c.config), c.sets), key) for c in commands}
+
+
+def random_case(seed, place):
+    draw = random.Random(f"{seed} {place}")
+    stage = draw.choice(list(VALUES))
+    key, value = draw.choice(list(VALUES[stage].items()))
+    size = draw.choice(["mini", "tiny", "small", "full"])
+    spelled = draw.choice([{key: value}, apply_values({}, {key: value})])
+    if place == "size":
+        size = file("own.yaml", extends=f"configs/sizes/{size}.yaml", set={stage: spelled})
+    words = [f"size={size}", draw.choice(["videos=clips", "videos=toy:balls"])]
+    words += draw.sample(["optimizer=muon", "recipe=fast", "resolution=64"], draw.randint(0, 2))
+    if place == "key":
+        words.append(write_override(f"{stage}.{key}", value))
+    file("stage.yaml", extends=f"configs/vit/{stage}.yaml", **apply_values({}, {key: value}))
+    return stage, key, value, spelled, words
+
+
+@pytest.mark.parametrize("seed", range(SEEDS))
+@pytest.mark.parametrize("place", ["key", "size", "config", "line"])
+def test_a_value_reaches_its_stage_in_a_pipeline(place, seed):
+    stage, key, value, _, words = random_case(seed, place)
+    text, config = (SHIPPED_CONFIGS / "vit/pipeline.yaml").read_text(), f"configs/vit/{stage}.yaml"
+    own = {"config": "stage.yaml", "line": f"{config} {write_override(key, value)}"}
+    Path("pipeline.yaml").write_text(text.replace(config, own.get(place, config)))
+    configs = configs_of(read_pipeline(Path("pipeline.yaml"), words))
+    assert found_at(program.resolved(configs[stage]), key) == value
+
+
+@pytest.mark.parametrize("seed", range(SEEDS))
+@pytest.mark.parametrize("place", ["key", "size", "config", "file", "typed set"])
+def test_a_value_reaches_its_stage_in_a_study(place, seed):
+    stage, key, value, spelled, words = random_case(seed, place)
+    name, base = IN_STUDY[stage], [PREDICTION, "configs/studies/table4.yaml"][seed % 3 == 2]
+    entry = {"config": {"config": "stage.yaml"}, "file": {"set": spelled}}.get(place, {})
+    if place == "typed set":
+        words.append(write_override(f"stages.{name}.set.{key}", value))
+    if key == "early.num":
+        words.append("latte.early.real=clips")
+    try:
+        asked = study(file("study.yaml", extends=base, seeds=[0], stages={name: entry}), *words)
+    except ConfigError as refusal:
+        if f"no run would have {key}={value}" not in str(refusal):
+            raise
+    else:
+        is_told = any(f"{key}={value} does not hold" in note for note in asked.notes)
+        assert is_told == (values_in(asked, name, key) != {value})
+        assert not is_told or key == "objective.max_drop_ratio"  # which the rows compare
+
+
+def test_the_files_seeds_win_unless_an_earlier_release_began_the_study():
+    name = file("s.yaml", extends=PREDICTION, seeds=[7, 8], stages={"latte": {"set": {"steps": 9}}})
+    asked = study(name, "size=mini")
+    assert (asked.seeds, values_in(asked, "latte", "steps")) == ((7, 8), {9})
+    write_json(asked.folder / "runs/vae/old/provenance.json", {"pvvae_version": "0.7.0"})
+    begun = study(name, "size=mini")
+    assert begun.whole.tasks.keys() == study(PREDICTION, "size=mini").whole.tasks.keys()
+    assert "lack your seeds=[7, 8], stages.latte.set.steps=9;" in begun.notes[-1]
+
+
+def test_a_backbones_channels_win_unless_an_earlier_release_began_the_pipeline():
+    network = read_yaml(SHIPPED_CONFIGS / "tiny/vit/backbone.yaml")["backbone"]
+    words = "size=mini", "backbone=" + file("b.yaml", backbone=network | {"latent_channels": 32})
+    assert configs_of(paper(*words))["latte"].denoiser.latent_channels == 32
+    then = configs_of(paper(*words, "backbone.latent_channels=16"))["predictive"]
+    write_text(Path(then.run, "config.yaml"), yaml.safe_dump(program.resolved(then)))
+    write_json(Path(then.run, "provenance.json"), {"pvvae_version": "0.7.0"})
+    write_text(Path(then.run, "metrics.jsonl"), json.dumps({"step": 1, "kind": "train"}) + "\n")
+    begun = paper(*words)
+    assert configs_of(begun)["predictive"] == then
+    assert "lack your backbone.latent_channels=32;" in begun.notes[-1]
+
+
+@pytest.mark.parametrize("name", ["lab.yaml", "tiny.yaml"])
+def test_a_size_files_name_does_not_choose_the_design(name):
+    own = study(PREDICTION, "size=" + file(name, extends="configs/sizes/mini.yaml"), "seeds=[0]")
+    assert own.whole.tasks.keys() == study(PREDICTION, "size=mini", "seeds=[0]").whole.tasks.keys()
+
+
+def test_what_cannot_hold_is_refused_with_its_reason():
+    write_videos()
+    with pytest.raises(ConfigError, match="num=500, since it scores the samples"):
+        paper("size=mini", "evaluate_generation.num=500")
+    with pytest.raises(ConfigError, match="height=128, since the videos have only about 96 x 64"):
+        paper("size=mini", "videos=videos", "extract_latents.height=128")
+    with pytest.raises(ConfigError, match="no run would have steps=5, since the steps of vae"):
+        study(PREDICTION, "size=tiny", "stages.vae.flops=1e12", "vae.steps=5")
+    with pytest.raises(ConfigError, match="continued: with these variables, the study has no such"):
+        study(PREDICTION, "size=mini", "stages.continued.set.num=5")
+
+
+@pytest.mark.parametrize(
+    ("words", "lines"),
+    [
+        (
+            "pipeline configs/vit/pipeline.yaml videos=toy:balls size=mini predictive.steps=77",
+            [
+                "lr: 0.004  # size: configs/sizes/mini.yaml, balls.networks.vit",
+                "seed: 0  # default",
+            ],
+        ),
+        (
+            f"study {PREDICTION} size=tiny stages.vae.set.steps=77",
+            [
+                f"gan_start: 1080  # design: {PREDICTION}, sizes.tiny.vae",
+                "max_drop_ratio: 0.0  # factor: latents is Reconstruction only",
+            ],
+        ),
+    ],
+)
+def test_every_shown_value_has_its_origin(words, lines, capsys):
+    assert cli.main([*words.split(), "--show-config", "predictive"]) == 0
+    text = capsys.readouterr().out
+    assert yaml.safe_load(text)["steps"] == 77 and "steps: 77  # key: the command line" in text
+    assert "weight_rec: 10.0  # config: configs/shared/predictive.yaml" in text
+    assert [line for line in lines if line not in text] == []
+    assert all("# " in line or line.endswith(":") for line in text.splitlines())
