@@ -56,14 +56,14 @@ class Bottleneck(nn.Module):
         """The valid latents that are nearest to ``z``, which is a blend of overlapping tiles."""
         return self.from_tokens(self.tokens(z)).to(z.dtype) if self.codebook_size else z
 
-    def forward(self, moments: Tensor, *, examine: bool = False) -> Any:
+    def forward(self, moments: Tensor, *, examine: bool = False, z: Tensor | None = None) -> Any:
         """The moments of the latents; with ``examine``, the loss and the tokens instead.
 
         ZeRO 3 gathers a module's parameters only around ``forward``, so training reaches all hooks
-        through this method.
+        through this method. It passes the latents ``z`` that it has, since they may update state.
         """
         features, logvar = moments.chunk(2, dim=1)
-        z = self.latents(features).to(moments.dtype)
+        z = (self.latents(features) if z is None else z).to(moments.dtype)
         if z.shape != features.shape:
             raise ValueError(
                 f"bottleneck: its latents have shape {tuple(z.shape)}; return that of the "

@@ -304,6 +304,9 @@ class Encoder(Stream, nn.Module):
     16.9 dB after it and 12.7 dB after the convolution (on random moving textures).
     """
 
+    whole_clips = False
+    """Whether evaluation mode takes a clip at once, as it must under ZeRO, and not by group."""
+
     def __init__(self, config: CNNConfig) -> None:
         super().__init__()
         widths, self.time_stride = config.encoder_channels, config.stride[0]
@@ -336,7 +339,7 @@ class Encoder(Stream, nn.Module):
 
     def forward(self, x: Tensor) -> Tensor:
         x = x.contiguous(memory_format=torch.channels_last_3d)
-        if self.training or torch.is_grad_enabled():
+        if self.training or self.whole_clips or torch.is_grad_enabled():
             x = self.layers(x)
         else:
             layers = list(self.layers)
@@ -363,6 +366,9 @@ class Encoder(Stream, nn.Module):
 
 class Decoder(Stream, nn.Module):
     """(B, c, t, h, w) -> pixels (B, 3, T, H, W). A shortcut repeats the latent's channels."""
+
+    whole_clips = False
+    """Whether evaluation mode takes a clip at once, as it must under ZeRO, and not by group."""
 
     def __init__(self, config: CNNConfig) -> None:
         super().__init__()
@@ -393,7 +399,7 @@ class Decoder(Stream, nn.Module):
         z = z.contiguous(memory_format=torch.channels_last_3d)
         z = self.mix(z)
         x = self.enter(z) + self._copied(z)
-        if self.training or torch.is_grad_enabled():
+        if self.training or self.whole_clips or torch.is_grad_enabled():
             out: Tensor = self.head(self.layers(x))
             return out
         layers = [*self.layers, self.head]

@@ -39,6 +39,8 @@ from arch.interop.weights import read_weights as read_weights
 from arch.latents import LatentFacts as LatentFacts
 from arch.latents import Posterior as Posterior
 from arch.latents import Stride as Stride
+from arch.layers.state import RunningStatistics as RunningStatistics
+from arch.layers.state import update_statistics as update_statistics
 from arch.layers.streaming import Past as Past
 from arch.layers.streaming import Stream as Stream
 from arch.layers.streaming import check_chunk as check_chunk
@@ -102,8 +104,7 @@ class Network(nn.Module):
         """The units of activation checkpointing and compilation, in forward order.
 
         Together they should do most of the network's work. Each must be called through its
-        ``forward``, contain neither another segment nor the head, and draw no random numbers. Empty
-        by default.
+        ``forward``, and contain neither another segment nor the head. Empty by default.
         """
         return ()
 

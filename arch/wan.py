@@ -188,6 +188,9 @@ class Wan(Backbone):
 
     causal = True
 
+    whole_clips = False
+    """Whether evaluation mode takes a clip at once, as it must under ZeRO, and not by group."""
+
     def __init__(self, config: WanConfig) -> None:
         super().__init__()
         self.stride, self.latent_channels = config.stride, config.latent_channels
@@ -219,7 +222,7 @@ class Wan(Backbone):
     def _run(self, coder: nn.Module, x: Tensor, groups: int, *, stride: int) -> Tensor:
         """Run the encoder or decoder on a whole clip, or by group for long clips at inference."""
         recorded = torch.is_grad_enabled() or torch.compiler.is_compiling()
-        if recorded or self.training or groups <= WHOLE_GROUPS:
+        if recorded or self.training or self.whole_clips or groups <= WHOLE_GROUPS:
             out: Tensor = coder(x)
             return out
         cache: Cache = defaultdict(lambda: None)

@@ -25,3 +25,10 @@ def torch_generator(*parts: int | str) -> torch.Generator:
 def numpy_generator(*parts: int | str) -> np.random.Generator:
     """A numpy generator seeded by ``parts``, as in :func:`key`."""
     return np.random.default_rng(key(*parts))
+
+
+def seed_layers(*parts: int | str) -> None:
+    """Seed torch's global generators, from which dropout and a plain ``torch.randn`` draw."""
+    torch.default_generator.manual_seed(seed := key("layers", *parts))
+    for generator in torch.cuda.default_generators:
+        generator.manual_seed(seed)

@@ -14,7 +14,7 @@ kind=$1 version=$2 root=$PWD
 shift 2
 home=$root/.environments/$kind-$version
 export DS_ACCELERATOR=cpu OMP_NUM_THREADS=1 UV_HTTP_TIMEOUT=${UV_HTTP_TIMEOUT:-300}
-unset PYTHONPATH PYTHONDONTWRITEBYTECODE
+unset VIDEOS PYTHONPATH PYTHONDONTWRITEBYTECODE
 
 find_python() {
     local python own=$root/.environments/python-$version
@@ -56,7 +56,7 @@ install_step() {
 test_step() {
     if [ "$kind" = video ]; then
         # The suite's conftest.py and these two files import torch.
-        "$home/bin/python" -m pytest --confcutdir tests/pvvae/data tests/pvvae/data/video \
+        "$home/bin/python" -m pytest --confcutdir tests/pvvae tests/pvvae/data/video \
             --ignore tests/pvvae/data/video/test_conversion.py --ignore tests/pvvae/data/video/test_video.py
     else
         "$home/bin/python" -m pytest --tier quick --without-extras

@@ -2,6 +2,7 @@
 
 - ``causal_conv.py`` has the CNN's convolutions.
 - ``trunk.py`` has the VAE's Transformer blocks and rotary positions; ``patches.py`` makes patches.
+- ``cell_head.py`` has the head of ``vit_plus``, and ``state.py`` running statistics.
 - ``latte_block.py`` has Latte's block, and ``conditioning.py`` embeds time, class and text.
 - ``attention`` has the attention kernels and masks.
 - ``devices.py`` has linear layers and RMS norms, and ``parameters.py`` initialises weights.

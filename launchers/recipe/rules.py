@@ -61,7 +61,8 @@ def sized(stages: Sequence[Stage], files: SizeFiles, variables: Mapping[str, str
     names = set(program.names())
     if file:  # a study may lack stages that the size names
         absent = names - {stage.kind for stage in stages}
-        keys = files.size.keys(main.get("name"))
+        mine = (one for one in files.sections(main.get("name")) if one.author == "user")
+        keys = {key: value for one in mine for key, value in one.sets.items()}
         with prefixed(file):
             with_keys(bare, {k: v for k, v in keys.items() if k.partition(".")[0] not in absent})
 

@@ -17,6 +17,7 @@ from pvvae.data.latents.captions import latent_captions
 from pvvae.data.latents.shards import LatentDataset
 from pvvae.denoiser.loss import PLAIN, LossConfig, with_terms
 from pvvae.denoiser.online_latents import OnlineConfig, OnlineLatents
+from pvvae.denoiser.plugins import TimesConfig
 from pvvae.denoiser.rectified_flow import SamplerConfig
 from pvvae.denoiser.validation import SampleFVDConfig
 from pvvae.distributed.micro_batches import check_clips, check_sharing
@@ -65,9 +66,9 @@ class DenoiserTrainingConfig(RunConfig):
     """Folder from ``pvvae data subset`` that selects which held-out videos are used for validation.
     Only its clips then give the validation metrics; the others are logged as ``test_...``, and take
     part in no choice."""
-    times: Literal["uniform", "logit_normal"] = "uniform"
+    times: Literal["uniform", "logit_normal"] | TimesConfig = "uniform"
     """Distribution of the flow timesteps in training: uniform as in rectified flow, or logit_normal
-    (SD3), which favours intermediate noise levels."""
+    (SD3), which favours intermediate noise levels. A plugin is named as ``{name: NAME}``."""
     time_shift: Count | None = None
     """Reference latent size, in elements, for the size-dependent timestep shift (RAE uses 4,096);
     null means no shift, as in the paper. For latents of d elements, training times are shifted

@@ -36,7 +36,7 @@ class Noised:
     noise: Tensor
     """Standard normal noise, in the shape of ``x``."""
     time: Tensor
-    """The flow time of each clip, (B,)."""
+    """The flow time of each clip, (B,), or of each latent frame, (B, t)."""
     label: Tensor | None = None
     """(B,) classes, the null label where one was dropped; None without classes."""
     known: Tensor | None = None
@@ -173,12 +173,16 @@ def denoising_losses(
     inputs = (interpolate(x, noise, time).to(dtype), time, *given)
     output, inner = denoiser(*inputs, batch) if config.feature_terms else (denoiser(*inputs), {})
     predicted = output.float()
-    losses = flow_loss(predicted, x, noise, known=known)
+    scored, by_group = predicted, batch.time.ndim == 2
+    if config.min_time and by_group:  # scale each group's error, and so its loss by the square
+        share = (batch.time / config.min_time).clamp(max=1.0)[:, None, :, None, None]
+        scored = velocity(x, noise).float().lerp(predicted, share)
+    losses = flow_loss(scored, x, noise, known=known)
     if config.weight_motion:
         # The error's variance over groups is its mean square less the square of its mean.
-        steady = _mean_over_groups(predicted - velocity(x, noise), known).square().mean((1, 2, 3))
+        steady = _mean_over_groups(scored - velocity(x, noise), known).square().mean((1, 2, 3))
         losses = losses + config.weight_motion * (losses - steady)
-    if config.min_time:
+    if config.min_time and not by_group:
         losses = losses * (batch.time / config.min_time).clamp(max=1.0).square()
     means = {FLOW: losses.mean()}
     for label, term in config.active_terms.items():
@@ -196,7 +200,7 @@ def _prediction(predicted: Tensor, batch: Noised) -> Prediction:
         velocity=predicted,
         x=batch.x.float(),
         noise=batch.noise.float(),
-        time=batch.time.float()[:, None, None, None, None],
+        time=batch.time.float().reshape(clips, 1, -1, 1, 1),
         generated=generated[:, None, :, None, None],
         pixels=batch.pixels,
         step=batch.step,

@@ -20,7 +20,7 @@ from torch import Tensor
 from arch import registry
 from arch.ranges import Count, Range, Share
 from pvvae.config import check_ranges, decode
-from pvvae.denoiser.plugins import Flow, SolverConfig
+from pvvae.denoiser.plugins import Flow, SolverConfig, TimesConfig
 from pvvae.errors import ConfigError
 
 # --- Timesteps
@@ -43,6 +43,22 @@ TIME_LAWS: dict[str, Callable[[torch.Generator, int], Tensor]] = {
     "logit_normal": logit_normal_times,
 }
 """The distributions of training times, by name."""
+
+
+def draw_times(law: str | TimesConfig, generator: torch.Generator, *, groups: int) -> Tensor:
+    """One clip's training time (1,), or with a plugin those (1, groups) of its latent frames.
+
+    Raises:
+        ConfigError: if a plugin returns anything else.
+    """
+    if isinstance(law, str):
+        return TIME_LAWS[law](generator, 1)
+    times = torch.as_tensor(law.draw(generator, groups)).float().flatten()
+    if len(times) not in (1, groups) or not ((times >= 0) & (times <= 1)).all():
+        raise ConfigError(
+            f"times: {law.name} drew {times.tolist()}; return 1 or {groups} values in [0, 1]"
+        )
+    return times.expand(1, groups)
 
 
 def shift_of(shape: Sequence[int], *, base: Count | None) -> float:
@@ -158,9 +174,9 @@ def interpolate(x: Tensor, noise: Tensor, t: Tensor) -> Tensor:
 
 
 def known_times(time: Tensor, known: Tensor, *, groups: int) -> Tensor:
-    """Per-group times (B, groups): 0 (clean) for the first ``known`` (B,), else ``time`` (B,)."""
+    """Per-group times (B, groups): 0 (clean) for the first ``known`` (B,), else ``time``."""
     later = torch.arange(groups, device=time.device) >= known[:, None]
-    return time[:, None] * later
+    return (time if time.ndim == 2 else time[:, None]) * later
 
 
 def velocity(x: Tensor, noise: Tensor) -> Tensor:
@@ -229,12 +245,13 @@ def guided(
     chosen = GUIDED_CHANNELS[config.guidance_channels]
 
     def velocity_with_guidance(x: Tensor, time: Tensor) -> Tensor:
-        inside = (low <= time) & (time <= high)  # (B,)
+        inside = (low <= time) & (time <= high)  # (B,) or (B, t)
         if not always and not inside.any():  # the only synchronization with the GPU
             return denoiser(x, time, label)
-        both = denoiser(x.repeat(2, *[1] * (x.ndim - 1)), time.repeat(2), both_labels)
+        both = denoiser(x.repeat(2, *[1] * (x.ndim - 1)), torch.cat([time, time]), both_labels)
         conditional, null = both.float().chunk(2)
-        excess = _per_sample((config.guidance - 1) * inside, x) * (conditional - null)
+        spread = _per_group if time.ndim == 2 else _per_sample
+        excess = spread((config.guidance - 1) * inside, x) * (conditional - null)
         conditional[:, chosen] += excess[:, chosen]
         return conditional
 
@@ -286,8 +303,10 @@ def sample(
     if config.temperature is not None:
         x.mul_(config.temperature)
 
-    def slope(at: Tensor, time: float) -> Tensor:
-        return velocity_fn(at, at.new_full((len(at),), time)).float()
+    def slope(at: Tensor, time: float | Tensor) -> Tensor:
+        if isinstance(time, Tensor) and time.ndim:
+            return velocity_fn(at, time.to(at).expand(len(at), at.shape[2])).float()
+        return velocity_fn(at, at.new_full((len(at),), float(time))).float()
 
     solver, done = config.solver, 0
     with torch.no_grad():

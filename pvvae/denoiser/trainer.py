@@ -23,7 +23,7 @@ from pvvae.denoiser.config import DenoiserTrainingConfig, build_denoiser, open_l
 from pvvae.denoiser.data_fit import DenoiserFit
 from pvvae.denoiser.given_latents import leaking_backbone, with_encoded_prefixes
 from pvvae.denoiser.loss import FLOW, Noised, denoising_losses, with_terms
-from pvvae.denoiser.rectified_flow import TIME_LAWS, drop_labels, shift_of, shifted
+from pvvae.denoiser.rectified_flow import draw_times, drop_labels, shift_of, shifted
 from pvvae.denoiser.validation import SampleFVD, steps_to_fvd
 from pvvae.distributed.collectives import divide_by_sp_size
 from pvvae.distributed.micro_batches import (
@@ -201,6 +201,7 @@ class DenoiserTrainer:
             config=config.engine,
             optimizer=config.optimizer,
             accumulation=len(self.micro_batches),
+            sp_size=config.sequence_parallel,
         )
         say_attention(network, dtype=self.engine.dtype, key="denoiser")
         self.early: SampleFVD | None = None
@@ -241,7 +242,8 @@ class DenoiserTrainer:
             with self.wait.measured():
                 batch = next(self._batches)
                 drawn = replace(self.noised(batch), step=step)
-            with self.work.forward.measured():
+            seeding.seed_layers(self.config.seed, "denoiser", int(batch.positions[0]))
+            with self.work.forward.measured(), self.engine.state.counting(batch.counted):
                 # DeepSpeed averages over micro-batches, so weight each by its size.
                 counted = len(drawn.x) * batch.counted
                 losses, share = self._losses(drawn), counted * passes / self.config.batch
@@ -318,7 +320,7 @@ class DenoiserTrainer:
         generator = seeding.torch_generator(self.config.seed, "flow", position)
         sampling = torch.randn(shape, generator=generator)
         noise = torch.randn(shape, generator=generator)
-        time = TIME_LAWS[self.config.times](generator, 1)
+        time = draw_times(self.config.times, generator, groups=shape[1])
         if self.config.time_shift is not None:
             time = shifted(time, shift_of(shape, base=self.config.time_shift))
         uniform = torch.rand(1, generator=generator)
@@ -355,7 +357,11 @@ class DenoiserTrainer:
         captions, and ``text_gain`` says how much worse it is with those of other clips.
         """
         values: dict[str, float] = {}
-        with self.kernels.for_metrics().applied(), self.engine.averaged():
+        with (
+            self.kernels.for_metrics().applied(),
+            self.engine.averaged(),
+            self.engine.state.evaluating(),
+        ):
             if self.latents.held_out:
                 values |= self._validation()
             if self.early is not None:
@@ -377,7 +383,7 @@ class DenoiserTrainer:
         # ZeRO 3 needs a pass from every process, and each holds only its own clips.
         count = min(self.config.validation_clips, self.latents.held_out)
         own = items_of_sp_group(count, sp_size=sp_size)[0]
-        with self.kernels.for_metrics().applied():
+        with self.kernels.for_metrics().applied(), self.engine.state.evaluating():
             logit = network.largest_logit(lambda: self._held_out_flow(own, ""))
         if logit is None:
             return {}

@@ -6,6 +6,7 @@ Begin with ``Engine`` in ``engine.py``: one network with its optimizer and EMA, 
 - ``optimizers`` has the alternatives to AdamW, which build on ``update.py`` and ``matrices.py``.
   ``auto_rate.py`` derives a learning rate from a network's width.
 - ``processes.py`` starts the process group, and ``sequence_parallel.py`` splits a clip's tokens.
+- ``buffers.py`` looks after layers with state, and after the network's mode in validation.
 - ``segments.py`` applies activation checkpointing and ``torch.compile``.
 - ``sharding.py``, ``gradients.py`` and ``probing.py`` give access to ZeRO's weights and gradients.
 """

@@ -12,6 +12,7 @@ from deepspeed.utils import safe_get_full_fp32_param
 from torch import Tensor, nn
 
 from pvvae import distributed
+from pvvae.engine.buffers import TrainingState
 from pvvae.engine.gradients import Gradients, OrderedReduction
 from pvvae.engine.processes import deepspeed_engine
 from pvvae.engine.segments import channels_first, compile_segments, leave_hooks_out, recompute
@@ -42,6 +43,7 @@ class Engine:
         config: EngineConfig,
         optimizer: OptimizerConfig,
         accumulation: int,
+        sp_size: int = 1,
     ) -> None:
         """Shard ``network``; only parameters that require gradients now are trained.
 
@@ -50,6 +52,7 @@ class Engine:
             config: sharding and precision.
             optimizer: the optimizer's name and hyperparameters.
             accumulation: backward passes per step on this process.
+            sp_size: the number of processes that share each clip.
 
         Raises:
             ConfigError: if the GPU does not support the precision.
@@ -79,6 +82,8 @@ class Engine:
         # ZeRO 0 clips in _step, where the norm is known; DeepSpeed would compute it again.
         self._engine.clip_fp32_gradients = lambda: None
         in_order.attach(self._engine, self._optimizer)
+        self.state = TrainingState(network, dtype=self.dtype, sp_size=sp_size)
+        """The network's buffers and running statistics."""
         if config.compile and config.zero_stage == 3:
             leave_hooks_out(network)
         self._sharding = Sharding(
@@ -157,7 +162,9 @@ class Engine:
             norm = self._gradients.clip(self.config.gradient_clipping, square=square)
         self._engine.step()
         if not boundary:
+            self.state.end_micro_batch()
             return None
+        self.state.end_step(applied=True)
         if self.config.zero_stage > 0:
             norm = self._engine.get_global_grad_norm()
         if self._average is not None and self._engine.was_step_applied():
@@ -181,6 +188,7 @@ class Engine:
 
     def skip(self) -> None:
         """End the step and discard its gradient, without updating anything."""
+        self.state.end_step(applied=False)
         if self.config.zero_stage == 0 and self.config.precision == "fp32":
             with overridden(self._optimizer, step=lambda: None):  # it would apply any gradient
                 self._engine.step()
@@ -221,6 +229,7 @@ class Engine:
         number of processes under any ZeRO stage (see :mod:`pvvae.run.fragments`). The main process
         adds frozen parameters and buffers. Nothing is gathered. A collective call.
         """
+        self.state.say_if_apart()
         kept = dict(self._kept())
         fragments = [
             Fragment(p.name, p.start, {k: p.of(flats).cpu().clone() for k, flats in kept.items()})
@@ -249,6 +258,7 @@ class Engine:
         buffers = dict(self.network.named_buffers())
         for name, value in saved.untrained(buffers).items():
             buffers[name].copy_(value)
+        self.state.begin_step()
         self._sharding.steps = self._updates = saved.steps
         self._sharding.copy_to_compute_weights()
 
@@ -276,7 +286,7 @@ class Engine:
         if not distributed.is_main():
             return {}
         kept = self.network.state_dict().keys()
-        buffers = self.network.named_buffers()
+        buffers = (dict(self.network.named_buffers()) | self.state.unchanged()).items()
         return self._frozen | {n: b.detach().cpu().clone() for n, b in buffers if n in kept}
 
     def _trained(self) -> dict[str, Tensor]:

@@ -3,16 +3,18 @@
 In training, the first two apply to a network's segments: the blocks in ``Network.segments``.
 """
 
-from collections.abc import Callable, Mapping
-from contextlib import AbstractContextManager, nullcontext
+from collections.abc import Callable, Iterator, Mapping
+from contextlib import AbstractContextManager, contextmanager, nullcontext
 from pathlib import Path
 from typing import Any, Literal
 
 import torch
 from torch import Tensor, nn
+from torch._subclasses.fake_tensor import is_fake
 from torch.utils.checkpoint import checkpoint
 
 from arch.interface import Network
+from arch.layers.state import Buffers, LayerState
 from pvvae.errors import ConfigError
 
 # --- Activation checkpointing
@@ -61,21 +63,26 @@ def recompute(network: nn.Module, level: Recomputed, *, again: Around = nullcont
         return
     chosen = segments_of(network, why="activation_checkpointing")
     for segment in chosen if level == "all" else chosen[::2]:
-        segment.forward = _twice(segment.forward, again)  # type: ignore[method-assign]
+        segment.forward = _twice(segment.forward, LayerState(segment), again)  # type: ignore[method-assign]
 
 
-def _twice(forward: Callable[..., Any], again: Around) -> Callable[..., Any]:
+def _twice(forward: Callable[..., Any], state: LayerState, again: Around) -> Callable[..., Any]:
+    @contextmanager
+    def repeating(buffers: Buffers) -> Iterator[None]:
+        with again(), state.kept(buffers):
+            yield
+
     def run(*inputs: Any, **named: Any) -> Any:
         if not torch.is_grad_enabled():
             return forward(*inputs, **named)
-        # Reentrant checkpointing would silently give no gradients if the input needs none. Segments
-        # draw no random numbers, so the RNG state need not be saved.
+        is_simulated = any(isinstance(x, Tensor) and (x.is_meta or is_fake(x)) for x in inputs)
+        # Reentrant checkpointing would silently give no gradients if the input needs none.
         return checkpoint(
             forward,
             *inputs,
             use_reentrant=False,
-            preserve_rng_state=False,
-            context_fn=lambda: (nullcontext(), again()),
+            preserve_rng_state=not is_simulated,
+            context_fn=lambda: (nullcontext(), repeating(state.copy())),
             **named,
         )
 

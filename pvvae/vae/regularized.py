@@ -102,7 +102,9 @@ class RegularizedVAE(PredictiveVAE):
         entered: list[Tensor] = []
         with ExitStack() as hooks:
             for one in self._bottlenecks:
-                hooks.enter_context(one.register_forward_pre_hook(lambda _, x: entered.extend(x)))
+                hooks.enter_context(
+                    one.register_forward_hook(lambda _, x, y: entered.extend((x[0], y)))
+                )
             posterior, z, observed = self.encode_masked(x, mask, noise, pad_noise=pad_noise)
         kept, known = mask.cells((len(z), *z.shape[2:]), z.device)
         groups = posterior.mean.shape[2]
@@ -113,7 +115,9 @@ class RegularizedVAE(PredictiveVAE):
         )
         encoded = Encoded(x, mean, logvar, sample, valid)
         inputs = None if target is None else DecoderInput(z, target, kept, known)
-        losses, codes = _examine(self._bottlenecks[0], entered[0], valid) if entered else ({}, None)
+        losses, codes = (
+            _examine(self._bottlenecks[0], entered[0], entered[1], valid) if entered else ({}, None)
+        )
         modules = dict(zip(self._configs, self.regularizers, strict=True))
         for label, config in self._configs.items():
             if label in self._blocks:
@@ -136,10 +140,12 @@ class RegularizedVAE(PredictiveVAE):
 
 
 def _examine(
-    bottleneck: Bottleneck, moments: Tensor, kept: Tensor
+    bottleneck: Bottleneck, moments: Tensor, output: Tensor, kept: Tensor
 ) -> tuple[dict[str, Tensor], Tensor | None]:
     """A bottleneck's mean loss and the count of each code, over the cells that are ``kept``."""
-    loss, tokens = bottleneck(moments, examine=True)
+    takes_latents = type(bottleneck).forward is Bottleneck.forward
+    known = {"z": output.detach().chunk(2, dim=1)[0]} if takes_latents else {}
+    loss, tokens = bottleneck(moments, examine=True, **known)
     for name, one in (("loss", loss), ("tokens", tokens)):
         if one is not None and (one.shape[:1], one.shape[2:]) != (kept.shape[:1], kept.shape[2:]):
             raise ConfigError(

@@ -10,7 +10,7 @@ import torch
 from torch import Tensor, nn
 
 from arch.interface import Backbone, bottleneck_of
-from pvvae import distributed
+from pvvae import distributed, seeding
 from pvvae.config.reading import expected_form, read_object
 from pvvae.data.clips import ClipBatch
 from pvvae.data.idle_processes import say_idle
@@ -85,7 +85,8 @@ class DiscriminatorTrainer:
             Losses and logits, one scalar each, as means over the clips.
         """
         both = torch.cat([x, recon.detach()]).to(self.engine.dtype)
-        real, fake = self.engine(both).float().chunk(2)
+        with self.engine.state.counting(weight > 0):
+            real, fake = self.engine(both).float().chunk(2)
         loss = discriminator_loss(real, fake, self._objective.gan_loss).mean()
         values = {"discriminator": loss, "logit_real": real.mean(), "logit_fake": fake.mean()}
         if self._objective.weight_lecam:
@@ -198,7 +199,11 @@ class Forward:
     def __call__(self, batch: ClipBatch, *, graph: bool = True) -> MicroBatchOutput:
         """Reconstruct one micro-batch. With ``graph=False``, no autograd graph is recorded."""
         inputs = self.draw(batch)
-        with torch.set_grad_enabled(graph):
+        seeding.seed_layers(self._seed, "vae", int(batch.positions[0]))
+        state = self._engine.state
+        # A pass without a graph is repeated later.
+        updates = state.counting(batch.draw.counted) if graph else state.kept()
+        with torch.set_grad_enabled(graph), updates:
             return reconstruct(self._engine, inputs, self._objective, dtype=self._engine.dtype)
 
     def draw(self, batch: ClipBatch) -> MicroBatchInputs:
@@ -310,7 +315,10 @@ class VAETrainer:
             config=config.engine,
             optimizer=config.optimizer,
             accumulation=len(self.micro_batches),
+            sp_size=sp_size,
         )
+        if freeze_encoder:
+            vae.backbone.encoder.eval()
         say_attention(vae.backbone, dtype=self.generator.dtype)
         self.forward = Forward(
             self.generator, vae.backbone, objective=config.objective, seed=config.seed
@@ -330,6 +338,7 @@ class VAETrainer:
             config=self.config.discriminator_engine,
             optimizer=self.config.discriminator_optimizer,
             accumulation=len(self.micro_batches),
+            sp_size=self.config.sequence_parallel,
         )
         trainer = DiscriminatorTrainer(engine, self.config.objective)
         if self.config.init_run is not None and self.config.objective.weight_lecam:
@@ -371,6 +380,7 @@ class VAETrainer:
             loss, losses = self.objective.backward_loss(micro_batch, gradients)
             self.generator.backward(weight * loss)
             if self.discriminator is not None and self._discriminator_learns(step):
+                seeding.seed_layers(self.config.seed, "discriminator", int(batch.positions[0]))
                 losses |= self.discriminator.backward(
                     micro_batch.target, micro_batch.recon, weight=weight
                 )
@@ -409,10 +419,10 @@ class VAETrainer:
 
     def _pixel_gradients(self, micro_batch: MicroBatchOutput, step: int) -> PixelGradients:
         """The pixel losses of a micro-batch, and their gradients at the reconstruction."""
-        network = None
-        if self.discriminator is not None and self._gan_is_on(step):
-            network = self.discriminator.network
-        return self.objective.slot_gradients(micro_batch, network)
+        if self.discriminator is None or not self._gan_is_on(step):
+            return self.objective.slot_gradients(micro_batch, None)
+        with self.discriminator.engine.state.kept():  # only its own pass updates its state
+            return self.objective.slot_gradients(micro_batch, self.discriminator.network)
 
     def _conclude(self, sums: StepSums) -> dict[str, Tensor]:
         """After an update, record statistics, update LeCAM's averages and return the losses."""

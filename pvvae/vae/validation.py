@@ -141,7 +141,7 @@ class HeldOut:
             return {}, None
         vae = engine.network
         assert isinstance(vae, PredictiveVAE)
-        with torch.no_grad(), engine.averaged():
+        with torch.no_grad(), engine.averaged(), engine.state.evaluating():
             return self._measure(vae, engine.dtype, folder=folder, step=step)
 
     def _measure(

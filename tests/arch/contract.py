@@ -1,18 +1,18 @@
-"""What every backbone must satisfy: plain functions of a tiny config, usable on a plugin's too.
+"""What our backbones must satisfy: the public check, and stricter promises of their own.
 
 Sizes are small multiples of the strides. Weights are moved off their start, so that branches
 which begin as the identity take part.
 """
 
-import itertools
 from collections.abc import Callable
 
 import pytest
 import torch
 from torch import Tensor
 
-from arch.interface import Backbone, BackboneConfig, Posterior
+from arch.interface import Backbone, BackboneConfig
 from pvvae.engine import Recomputed, recompute
+from pvvae.testing import check_network
 from pvvae.workflows.plan.storages import SavedActivations
 
 EXACT = {"rtol": 1e-5, "atol": 1e-5}
@@ -20,7 +20,7 @@ EXACT = {"rtol": 1e-5, "atol": 1e-5}
 
 Promise = Callable[[BackboneConfig], None]
 
-CONTRACT: list[Promise] = []
+CONTRACT: list[Promise] = [check_network]
 """Every promise of a backbone, for parametrising: a promise is in it by being declared."""
 
 
@@ -51,65 +51,6 @@ def clip(
 
 
 @promise
-@torch.no_grad()
-def shapes_follow_the_strides(config: BackboneConfig) -> None:
-    backbone = awake(config)
-    for groups, cells in ((1, (1, 2)), (2, (2, 1)), (5, (1, 2)), (5, (3, 1))):
-        x = clip(backbone, groups, cells=cells)
-        posterior = backbone.encode(x)
-        expected = (1, config.latent_channels, groups, *cells)
-        assert posterior.mean.shape == posterior.logvar.shape == expected
-        assert backbone.decode(posterior.mean).shape == x.shape
-    assert backbone.latent_channels == config.latent_channels
-
-
-@promise
-@torch.no_grad()
-def a_prefix_encodes_to_the_prefix(config: BackboneConfig) -> None:
-    """Exactly where the backbone claims to be causal, and not at all where it does not."""
-    backbone = awake(config)
-    x = clip(backbone, 4)
-    whole = backbone.encode(x)
-    seen = 1 + backbone.stride.time
-    start = backbone.encode(x[:, :, :seen])
-    if backbone.causal:
-        torch.testing.assert_close(whole.mean[:, :, :2], start.mean, **EXACT)
-        torch.testing.assert_close(whole.logvar[:, :, :2], start.logvar, **EXACT)
-    else:
-        assert not torch.allclose(whole.mean[:, :, :2], start.mean, **EXACT)
-
-
-@promise
-@torch.no_grad()
-def chunks_make_the_whole(config: BackboneConfig) -> None:
-    """Whatever the chunks, where the backbone claims to stream."""
-    backbone = awake(config)
-    if not backbone.streams:
-        return
-    x = clip(backbone, 5)
-    z = backbone.encode(x).mean
-    whole = Posterior.from_moments(backbone.encoder(x)), backbone.decode(z)
-    for plan in ((1, 1, 1, 1, 1), (1, 2, 2), (1, 4), (5,), (2, 3)):
-        moments, pixels, seen, known = [], [], None, None
-        for at, groups in zip(itertools.accumulate((0, *plan[:-1])), plan, strict=True):
-            start = frames_of(backbone, at)
-            chunk = x[:, :, start : frames_of(backbone, at + groups)]
-            out, seen = backbone.encoder.stream(chunk, seen)
-            moments.append(out)
-            out, known = backbone.decoder.stream(z[:, :, at : at + groups], known)
-            pixels.append(out)
-        posterior = Posterior.from_moments(torch.cat(moments, dim=2))
-        torch.testing.assert_close(posterior.mean, whole[0].mean, **EXACT)
-        torch.testing.assert_close(posterior.logvar, whole[0].logvar, **EXACT)
-        torch.testing.assert_close(torch.cat(pixels, dim=2), whole[1], **EXACT)
-
-
-def frames_of(backbone: Backbone, groups: int) -> int:
-    """Frames in the first ``groups`` groups of a clip."""
-    return 1 + (groups - 1) * backbone.stride.time if groups else 0
-
-
-@promise
 def a_chunk_ends_with_a_group(config: BackboneConfig) -> None:
     backbone = config.build()
     if not backbone.streams:
@@ -120,22 +61,6 @@ def a_chunk_ends_with_a_group(config: BackboneConfig) -> None:
     _, past = backbone.encoder.stream(torch.zeros(1, 3, 1, space, space))
     with pytest.raises(ValueError, match=f"a later chunk .* nearest: {time}, {2 * time}$"):
         backbone.encoder.stream(torch.zeros(1, 3, time + 1, space, space), past)
-
-
-@promise
-@torch.no_grad()
-def observed_groups_do_not_see_the_others(config: BackboneConfig) -> None:
-    """Masking by ``observed`` gives what encoding the truncated clip gives, clip by clip."""
-    backbone = awake(config)
-    x = clip(backbone, 4, batch=3)
-    posterior = backbone.encode(x, torch.tensor([1, 4, 3]))
-    for index, groups in enumerate((1, 4, 3)):
-        seen = 1 + (groups - 1) * backbone.stride.time
-        alone = backbone.encode(x[index : index + 1, :, :seen])
-        got = posterior.mean[index : index + 1, :, :groups]
-        torch.testing.assert_close(got, alone.mean, **EXACT)
-        got = posterior.logvar[index : index + 1, :, :groups]
-        torch.testing.assert_close(got, alone.logvar, **EXACT)
 
 
 @promise
@@ -177,20 +102,6 @@ def wrong_sizes_name_the_right_ones(config: BackboneConfig) -> None:
 
 
 @promise
-def evaluation_without_gradients_gives_the_same_numbers(config: BackboneConfig) -> None:
-    backbone = awake(config).eval()
-    for groups in (1, 3):
-        x = clip(backbone, groups)
-        posterior = backbone.encode(x)
-        recon = backbone.decode(posterior.mean)
-        with torch.no_grad():
-            again = backbone.encode(x)
-            torch.testing.assert_close(again.mean, posterior.mean, **EXACT)
-            torch.testing.assert_close(again.logvar, posterior.logvar, **EXACT)
-            torch.testing.assert_close(backbone.decode(posterior.mean), recon, **EXACT)
-
-
-@promise
 def the_head_is_last_and_linear(config: BackboneConfig) -> None:
     """The head's output is the reconstruction, and is linear in the head's own parameters."""
     backbone = awake(config).requires_grad_(False)
@@ -204,23 +115,6 @@ def the_head_is_last_and_linear(config: BackboneConfig) -> None:
     for parameter in backbone.head.parameters():
         parameter.mul_(3.0)
     torch.testing.assert_close(backbone.head(captured[0]), 3.0 * recon, **EXACT)
-
-
-@promise
-def freezing_the_encoder_leaves_decode_trainable(config: BackboneConfig) -> None:
-    """``backbone.encoder`` and ``backbone.decoder`` hold every parameter and share none."""
-    backbone = config.build()
-    names = {name.partition(".")[0] for name, _ in backbone.named_parameters()}
-    assert names == {"encoder", "decoder"}
-
-
-@promise
-def segments_lie_apart_and_spare_the_head(config: BackboneConfig) -> None:
-    backbone = config.build()
-    inside = [id(module) for segment in backbone.segments for module in segment.modules()]
-    assert len(inside) == len(set(inside))
-    assert not {id(module) for module in backbone.head.modules()} & set(inside)
-    assert set(inside) <= {id(module) for module in backbone.modules()}
 
 
 @promise
@@ -252,3 +146,12 @@ def _learned(config: BackboneConfig, level: Recomputed) -> tuple[list[Tensor], i
         values += [recon.detach(), posterior.mean.detach(), posterior.logvar.detach()]
     gradients = [p.grad for p in backbone.parameters() if p.grad is not None]
     return values + gradients, saved.bytes, len(heads)
+
+
+@promise
+@torch.no_grad()
+def only_a_causal_backbone_encodes_a_prefix_to_the_prefix(config: BackboneConfig) -> None:
+    backbone = awake(config)
+    x = clip(backbone, 4)
+    whole, start = (backbone.encode(one).mean for one in (x, x[:, :, : 1 + backbone.stride.time]))
+    assert torch.allclose(whole[:, :, :2], start, **EXACT) == backbone.causal

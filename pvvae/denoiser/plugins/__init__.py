@@ -1,4 +1,4 @@
-"""Loss terms and solvers of the denoiser. Each file here is found without being listed.
+"""Loss terms, times and solvers of the denoiser. Each file here is found without being listed.
 
 Begin with ``interface.py``, which defines ``LossTermConfig``, ``FeatureTermConfig`` and
 ``SolverConfig``. ``loss_terms.py`` has the Huber loss and REPA. The Euler, Heun and midpoint
@@ -11,6 +11,14 @@ from pvvae.denoiser.plugins.interface import (
     LossTermConfig,
     Prediction,
     SolverConfig,
+    TimesConfig,
 )
 
-__all__ = ["FeatureTermConfig", "Flow", "LossTermConfig", "Prediction", "SolverConfig"]
+__all__ = [
+    "FeatureTermConfig",
+    "Flow",
+    "LossTermConfig",
+    "Prediction",
+    "SolverConfig",
+    "TimesConfig",
+]

@@ -30,7 +30,7 @@ class Prediction:
     """The clean latents."""
     noise: Tensor
     time: Tensor
-    """The flow time of each clip, (B, 1, 1, 1, 1)."""
+    """The flow time of each clip, (B, 1, 1, 1, 1), or of each latent frame, (B, 1, t, 1, 1)."""
     generated: Tensor
     """(B, 1, t, 1, 1): 1 for the groups that the denoiser generates, 0 for the given ones."""
     pixels: Tensor | None = None
@@ -58,8 +58,9 @@ class Prediction:
 class Flow:
     """The equation that a solver integrates for one batch."""
 
-    velocity: Callable[[Tensor, float], Tensor]
-    """(x (B, ...), time) -> the guided velocity (B, ...) in float32."""
+    velocity: Callable[[Tensor, float | Tensor], Tensor]
+    """(x (B, ...), time) -> the guided velocity (B, ...) in float32. The time is a number, or a
+    tensor (t,) or (B, t) with one for each latent frame."""
     times: Sequence[tuple[float, float]]
     """The current and the next time of each step, from 1 down to 0."""
     noise: Tensor
@@ -134,3 +135,13 @@ class SolverConfig(DenoiserPluginConfig, ABC):
 
         ``x`` may be overwritten. Continue from the yielded tensor, which a callback may change.
         """
+
+
+@family_in("pvvae.denoiser.plugins")
+@dataclass(frozen=True, kw_only=True)
+class TimesConfig(DenoiserPluginConfig, ABC):
+    """Base class of the distributions of training times that ``times`` can select."""
+
+    @abstractmethod
+    def draw(self, generator: torch.Generator, groups: int) -> Tensor:
+        """One clip's times in [0, 1], from ``generator``: one, or one for each latent frame."""
