@@ -20,6 +20,7 @@ from einops import rearrange, reduce, repeat
 from torch import Tensor, nn
 
 from arch import ranges
+from arch.bottlenecks import EndsInBottleneck
 from arch.interface import (
     Backbone,
     BackboneConfig,
@@ -295,7 +296,7 @@ class CNN(Backbone):
         return out
 
 
-class Encoder(Stream, nn.Module):
+class Encoder(Stream, EndsInBottleneck):
     """(B, 3, T, H, W) -> moments (B, 2c, t, h, w).
 
     A shortcut adds channel averages of the last features to the moments, as in DC-AE and

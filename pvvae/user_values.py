@@ -1,5 +1,6 @@
 """Converting or refusing the frames and numbers that users pass to the public functions."""
 
+import os
 from numbers import Integral
 from typing import TYPE_CHECKING, Any
 
@@ -29,6 +30,15 @@ def whole_number(key: str, value: Any, allowed: Any) -> int:
     if (number := int(value)) not in declared(allowed):
         raise ConfigError(f"{key}: must be {declared(allowed).wanted(number)}, got {number}")
     return number
+
+
+def check_frames(frames: int, height: int, width: int, *, where: str) -> None:
+    """Refuse frames without pixels, and more of them than this machine could hold as floats."""
+    what = f"{where}: {frames:,} frames of {width:,} x {height:,} pixels"
+    if not height * width:
+        raise ConfigError(f"{what} are empty; give frames with pixels")
+    if 12 * frames * height * width > os.sysconf("SC_PAGE_SIZE") * os.sysconf("SC_PHYS_PAGES"):
+        raise ConfigError(f"{what} do not fit into memory; ask for fewer or smaller ones")
 
 
 def as_array(frames: Any) -> NDArray[Any]:

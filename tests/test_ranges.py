@@ -53,6 +53,7 @@ NEEDED |= {
     "stages.evaluations.evaluate_continuation.Config.known",
 }
 NEEDED |= {"stages.evaluations.evaluate_effect.Config.known", "stages.extract_latents.Config.known"}
+NEEDED |= {"ViTPlusConfig.encoder_blocks", "ViTPlusConfig.decoder_blocks"}
 NEEDED |= {"RAEConfig.encoder_blocks", "RAEConfig.decoder_blocks"}
 FIRST = {"SampleFVDConfig.num", "SpeedConfig.warmup", "SampleFigure.frames"}
 FIRST |= {"MixtureConfig.weights", "LocalCorrelationConfig.threshold"}

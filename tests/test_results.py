@@ -21,10 +21,14 @@ RECIPE = RESULTS / "latte-recipe"
 PREDICTION = RESULTS / "prediction-mini"
 """A study whose main measure fails its positive control."""
 BALLS = RESULTS / "prediction-balls"
+DECODERS = RESULTS / "decoder-balls"
+"""A study that lacks seeds, so that no figure of it is cited."""
 BASELINE, PAPER = "Reconstruction only", "Paper's objective"
 PARTS = ("Differences only", "Dropped but not predicted")
 BALL_ROWS = (BASELINE, *PARTS, PAPER, "Recoded control")
-STUDIES = sorted({path.parent for path in RESULTS.glob("*/outcomes")} - {RECIPE, PREDICTION})
+STUDIES = sorted(
+    {path.parent for path in RESULTS.glob("*/outcomes")} - {RECIPE, PREDICTION, DECODERS}
+)
 PAGES = [ROOT / "docs/results.md", *sorted(RESULTS.glob("*.md"))]
 SECTIONS = [text for page in PAGES for text in re.split(r"\n#+ ", page.read_text())]
 WARNINGS = {

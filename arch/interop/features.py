@@ -267,6 +267,8 @@ def _load(library: Any, model: str, revision: str | None) -> tuple[Any, dict[str
     config = library.AutoConfig.from_pretrained(model, **source)
     if not all(isinstance(getattr(config, k, None), int) for k in ("patch_size", "hidden_size")):
         raise ValueError(f"{config.model_type} is not a plain vision Transformer")
+    if hasattr(config, "mask_ratio"):
+        raise ValueError(f"{config.model_type} masks and shuffles its patches at every call")
     if hasattr(config, "tubelet_size"):
         side = getattr(config, "crop_size", None) or config.image_size
         # The library's video processors need a working torchvision, so we read their file.

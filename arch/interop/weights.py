@@ -1,6 +1,7 @@
 """Reading and checking weights from a file or a diffusers folder, without running any code."""
 
 import json
+import zipfile
 from collections.abc import Mapping
 from contextlib import suppress
 from pathlib import Path
@@ -55,11 +56,14 @@ def read_tensors(path: Path) -> dict[str, Tensor]:
     return tensors
 
 
-def read_weights(path: Path, *, trusted_pickle: bool = False) -> dict[str, Any]:
+def read_weights(
+    path: Path, *, trusted_pickle: bool = False, verified: bool = False
+) -> dict[str, Any]:
     """The tensors of a safetensors file, or whatever is in a pickle, if that is trusted.
 
     A pickle is read with ``weights_only``, which builds tensors and plain containers alone. Whether
-    numbers are finite is not looked at.
+    numbers are finite is not looked at. Recent releases of torch cannot read the format from before
+    1.6 in that way. Such a file is unpickled fully if the caller has ``verified`` its origin.
 
     Raises:
         ValueError: in one line, for a file that is missing, damaged or not to be opened.
@@ -72,7 +76,8 @@ def read_weights(path: Path, *, trusted_pickle: bool = False) -> dict[str, Any]:
             "it, or set trusted_pickle: true if you trust it"
         )
     try:
-        found = torch.load(path, map_location="cpu", weights_only=True)
+        is_restricted = not verified or zipfile.is_zipfile(path)
+        found = torch.load(path, map_location="cpu", weights_only=is_restricted)
     except Exception as error:  # whatever a damaged pickle makes of it
         raise ValueError(f"{path}: cannot be read as weights alone: {_line(error)}") from None
     if not isinstance(found, Mapping):

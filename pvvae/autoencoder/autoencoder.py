@@ -79,6 +79,11 @@ class Autoencoder(nn.Module):
         self._slicing = False
         self.train(vae.training)
 
+    def __setstate__(self, state: dict[str, Any]) -> None:
+        """Unpickle, and add the attributes that 0.6.0 did not have."""
+        added: dict[str, Any] = {"_keeps_whole": False, "_tiles_help": {}}
+        super().__setstate__(added | state)  # type: ignore[no-untyped-call]
+
     @property
     def vae(self) -> PredictiveVAE:
         """The network, whose parameters are those of this module."""
@@ -263,7 +268,24 @@ class Autoencoder(nn.Module):
             ValueError: if the latents are continuous, or have another shape.
         """
         self._check_latents(z)
-        return self._quantizer().tokens(z.to(self.dtype))
+        quantizer, z = self._quantizer(), z.to(self.dtype)
+        if not torch.compiler.is_compiling() and self._seems_normalized(z.detach()):
+            warnings.warn(
+                "tokens: these latents are far from the codes, as normalised ones are, whose ids "
+                "are wrong; pass normalized=False to encode_video or StoredLatents",
+                stacklevel=2,
+            )
+        return quantizer.tokens(z)
+
+    def _seems_normalized(self, z: Tensor) -> bool:
+        """Whether undoing the normalisation brings latents much nearer to the codes."""
+        statistics = z.new_tensor([self._config.latents_mean, self._config.latents_std])
+        mean, std = statistics[..., None, None, None]
+        given, undone = (
+            (one - self._quantizer().nearest(one)).norm() for one in (z, z * std + mean)
+        )
+        is_known = mean.any() or (std != 1).any()
+        return bool(given > 2 * undone if is_known else given > 0.25 * z.norm())
 
     def from_tokens(self, ids: Tensor) -> Tensor:
         """The latents (B, c, t, h, w) of ids as :meth:`tokens` gives them, for :meth:`decode`.

@@ -44,7 +44,7 @@ from pvvae.errors import ConfigError
 from pvvae.model import PredictiveVAE
 from pvvae.pretrained.stored_facts import Sizes
 from pvvae.pretrained.vae_folder import AutoencoderConfig
-from pvvae.user_values import as_uint8, whole_number
+from pvvae.user_values import as_uint8, check_frames, whole_number
 
 # --- The streaming state of tiles
 
@@ -439,6 +439,7 @@ class VideoCoder:
         latents, shape = [], (0, 0, 0)
         for clip in windows(video, length, length):
             shape = shape[0] + len(clip), clip.shape[1], clip.shape[2]
+            check_frames(length, *clip.shape[1:3], where="encode_video: frames")
             x = fill(self.vae, to_pixels(clip.take(range(length), axis=0, mode="clip")))
             tiling = self.tiling_for((x.shape[3], x.shape[4]))
             z = encode_tiles(self.vae.backbone, x.to(next(self.vae.parameters())), tiling).mean

@@ -180,7 +180,9 @@ def is_placeholder(value: Any) -> bool:
 
 def with_origins(resolved: Mapping[str, Any], changes: Sequence[Change]) -> str:
     """A resolved config as YAML, in which a comment gives the origin of every value."""
-    given = [(path, value, one) for one in changes for path, value in dotted(one.sets).items()]
+    given: list[tuple[str, Any, Change]] = [
+        (path, value, one) for one in changes for path, value in dotted(one.sets).items()
+    ]
 
     def origin(path: str, value: Any) -> str:
         for key, stated, change in reversed(given):

@@ -178,6 +178,12 @@ class AutoencoderPV(PipelineAttributes, PublishedModel, ConfigMixin):  # type: i
         found = super().predict(frames, num_frames, seed=seed).sample
         return DecoderOutput(sample=found) if return_dict else (found,)
 
+    def enable_group_offload(self, *arguments: Any, **named: Any) -> None:
+        """Offload layers as diffusers does. Its blocks would not be loaded for ``decode``."""
+        if "leaf_level" not in (*arguments, named.get("offload_type")):
+            raise ValueError('enable_group_offload: this VAE needs offload_type="leaf_level"')
+        super().enable_group_offload(*arguments, **named)
+
     def enable_windows(self, size: int | tuple[int, int] | None = None) -> None:
         """:meth:`Autoencoder.enable_windows`, which here also updates the config of diffusers."""
         super().enable_windows(size)

@@ -275,7 +275,7 @@ def _lpips(state: Mapping[str, Tensor], network: str) -> dict[str, Tensor]:
     if package is None or package.origin is None:
         raise ConfigError("LPIPS needs a package: run 'pip install lpips'")
     path = Path(package.origin).parent / "weights" / "v0.1" / f"{network}.pth"
-    heads = read_weights(path, trusted_pickle=True)
+    heads = read_weights(path, trusted_pickle=True, verified=True)  # we import that package
     for index in range(len(heads)):
         tensors[f"NetLinLayer_{index}/Conv_0/kernel"] = heads[f"lin{index}.model.1.weight"]
     return tensors
@@ -460,7 +460,9 @@ def _read_named(path: Path, *, source: WeightFile) -> dict[str, Tensor]:
         return _read_packaged(path, source=source)
     is_published = any(digest == release.sha256 for release in source.releases)
     try:
-        state = _state_dict(path, is_script=is_published and source.network == "i3d")
+        state = _state_dict(
+            path, is_script=is_published and source.network == "i3d", is_published=is_published
+        )
     except ConfigError as error:
         expected = " or ".join(filter(None, (source.sha256, *(r.sha256 for r in source.releases))))
         raise ConfigError(f"{error}; its sha256 should be {expected}; copy it again") from None
@@ -480,7 +482,7 @@ def _read_named(path: Path, *, source: WeightFile) -> dict[str, Tensor]:
     return tensors
 
 
-def _state_dict(path: Path, *, is_script: bool) -> dict[str, Tensor]:
+def _state_dict(path: Path, *, is_script: bool, is_published: bool) -> dict[str, Tensor]:
     """The tensors of a file. TorchScript can run code, so its checksum must have matched."""
     with warnings.catch_warnings(action="ignore"), said_of(""):
         if is_script:
@@ -489,7 +491,7 @@ def _state_dict(path: Path, *, is_script: bool) -> dict[str, Tensor]:
                 return dict(script.state_dict())
             except RuntimeError as error:
                 raise ConfigError(f"{path}: torch cannot load it ({shown(str(error))})") from None
-        state = read_weights(path, trusted_pickle=True)
+        state = read_weights(path, trusted_pickle=True, verified=is_published)
     if isinstance(state.get("state_dict"), Mapping):
         state = state["state_dict"]
     return {str(name): value for name, value in state.items() if isinstance(value, Tensor)}

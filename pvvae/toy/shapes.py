@@ -10,6 +10,9 @@ from dataclasses import dataclass
 import numpy as np
 from numpy.typing import NDArray
 
+from arch.ranges import Count, Length, Pixels, Seed
+from pvvae.user_values import check_frames, whole_number
+
 SIDE, FRAMES = 64, 17
 """The frame side to which the lengths below refer, and the frames per clip."""
 WAYS = {"down": 1j, "left": -1, "right": 1, "up": -1j}
@@ -129,6 +132,9 @@ def ball_clips(
     num: int, *, seed: int = 0, frames: int = FRAMES, side: int = BOX
 ) -> NDArray[np.uint8]:
     """Clips (num, frames, side, side, 3) of bouncing balls, which are in no stored data set."""
+    num, seed = whole_number("num", num, Count), whole_number("seed", seed, Seed)
+    frames, side = whole_number("frames", frames, Length), whole_number("side", side, Pixels)
+    check_frames(num * frames, side, side, where="ball_clips")
     drawn = np.random.default_rng(seed).random((num, 6))
     return np.stack([Ball.from_uniform(one).draw(np.arange(frames), side=side) for one in drawn])
 

@@ -10,6 +10,7 @@ from torch.utils.flop_counter import FlopCounterMode
 
 from arch.layers import trunk
 from arch.layers.cell_head import BlendedSquares
+from pvvae.autoencoder import Autoencoder
 from tests.arch.contract import CONTRACT, awake, clip
 from tests.arch.small_vit import shipped, small
 
@@ -90,3 +91,16 @@ def test_at_full_size_the_head_is_cheap_and_full_hd_is_affordable():
 def test_a_window_must_be_whole_patches():
     with pytest.raises(ValueError, match="spatial_window: must be a multiple of the patch, 16"):
         small(spatial_window=24)
+
+
+@torch.no_grad()
+def test_a_trained_model_takes_windows_and_keeps_them_when_it_is_saved(tmp_path):
+    vae = Autoencoder.from_pretrained("box:balls")
+    small_frames, large = clip(vae.backbone, 2), clip(vae.backbone, 2, cells=(2, 6))
+    vae.disable_tiling()
+    before = [vae(x).sample for x in (small_frames, large)]
+    vae.enable_windows()
+    assert torch.equal(vae(small_frames).sample, before[0])
+    assert not torch.allclose(vae(large).sample, before[1], atol=0.01)
+    vae.save_pretrained(tmp_path)
+    assert torch.equal(Autoencoder.from_pretrained(tmp_path)(large).sample, vae(large).sample)

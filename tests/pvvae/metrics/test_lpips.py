@@ -4,6 +4,7 @@ from pathlib import Path
 import pytest
 import torch
 
+from arch.interface import read_weights
 from pvvae.errors import ConfigError
 from pvvae.metrics.lpips import LPIPS, lpips_network
 
@@ -26,7 +27,7 @@ def test_black_and_white_are_as_far_apart_as_published(net, published):
 def test_the_heads_are_those_of_the_lpips_package(net):
     network = lpips_network(net)
     folder = Path(importlib.import_module("lpips").__file__).parent
-    heads = torch.load(folder / "weights" / "v0.1" / f"{net}.pth", map_location="cpu")
+    heads = read_weights(folder / f"weights/v0.1/{net}.pth", trusted_pickle=True, verified=True)
     for name, weight in heads.items():
         assert torch.equal(network.state_dict()[name], weight)
 

@@ -1,0 +1,46 @@
+"""A trained model in other people's code: old pickles, token ids and impossible sizes."""
+
+import pickle
+import warnings
+from dataclasses import replace
+
+import numpy as np
+import pytest
+import torch
+
+from arch.bottlenecks import FSQConfig
+from pvvae.autoencoder import Autoencoder
+from pvvae.errors import ConfigError
+from pvvae.pretrained.vae_folder import describe
+from pvvae.toy.shapes import ball_clips
+from tests.arch.small_vit import small
+from tests.tiny import tiny_vae
+
+
+@pytest.mark.parametrize("name", ["box:vit", "box:cnn"])
+@torch.no_grad()
+def test_a_model_without_the_attributes_that_came_after_0_6_runs_once_it_is_unpickled(name):
+    vae, x = Autoencoder.from_pretrained(name), torch.zeros(1, 3, 5, 32, 32)
+    right = vae(x).sample
+    del vae._keeps_whole, vae._tiles_help, vae.backbone.encoder.bottleneck
+    assert torch.equal(pickle.loads(pickle.dumps(vae))(x).sample, right)
+
+
+def test_only_the_tokens_of_normalised_latents_get_a_warning():
+    config = replace(small(), latent_channels=4, bottleneck=FSQConfig())
+    network = tiny_vae(config)
+    vae = Autoencoder(network, describe(network, config, mean=[0.1] * 4, std=[0.3] * 4))
+    frames = ball_clips(1)[0]
+    with pytest.warns(UserWarning, match="normalized=False"):
+        vae.tokens(vae.encode_video(frames).latents)
+    with warnings.catch_warnings(action="error"):
+        vae.tokens(vae.encode_video(frames, normalized=False).latents)
+
+
+def test_impossible_sizes_are_refused():
+    for sizes in ({"num": 0}, {"num": 1, "side": -1}, {"num": 10**6, "side": 4096}):
+        with pytest.raises(ConfigError, match=r"must be|do not fit into memory"):
+            ball_clips(**sizes)
+    frame = np.zeros((1, 4096, 4096, 3), np.uint8)
+    with pytest.raises(ConfigError, match="do not fit into memory"):
+        Autoencoder.from_pretrained("box:balls").encode_video(frame, frames=9997)
