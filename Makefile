@@ -17,7 +17,7 @@ WORKERS ?= 2
 
 .PHONY: demo train quickstart test test-slow test-all matrix matrix-core remote slurm slurm-core browser browser-core
 .PHONY: fake-gpu fake-gpu-core fake-gpu-setup fake-gpu-compiled fake-gpu-kernels
-.PHONY: environments environments-core durations soak fuzz check docs format setup clean
+.PHONY: test-slow-core environments environments-core durations soak fuzz check docs format setup clean
 .DELETE_ON_ERROR:
 
 demo: $(READY)
@@ -50,6 +50,10 @@ test: $(READY)
 
 test-slow: $(READY)
 	@$(TESTS) --tier slow
+
+# CI leaves out most of the longest files.
+test-slow-core: $(READY)
+	@$(TESTS) --tier slow-core
 
 # Measures the duration of each test file, from which both tiers are derived.
 durations: $(READY)

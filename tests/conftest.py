@@ -65,7 +65,7 @@ def _torchs_own_linear() -> Iterator[None]:
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
-    parser.addoption("--tier", choices=("quick", "slow"), help="see tests/tiers.py; default: both")
+    parser.addoption("--tier", choices=("quick", "slow", "slow-core"), help="see tests/tiers.py")
     parser.addoption("--without-extras", action="store_true", help="skip what needs an extra")
     parser.addoption("--store-durations", action="store_true", help="update tests/durations.json")
 
@@ -82,7 +82,7 @@ def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool 
     tier = config.getoption("tier")
     if tier is None or not collection_path.match("test_*.py"):
         return None
-    return DURATIONS.tier(str(collection_path.relative_to(ROOT))) != tier or None
+    return not DURATIONS.is_in(tier, str(collection_path.relative_to(ROOT))) or None
 
 
 @pytest.hookimpl(trylast=True)

@@ -125,11 +125,11 @@ def first_crossing(curve, target):
     return np.exp(np.interp(target, errors[[at, at - 1]], np.log(steps[[at, at - 1]])))
 
 
-def change_of_steps(row, against=BASELINE):
+def change_of_steps(row, against=BASELINE, measure="path", sign=1):
     """The main measure on balls and its interval, computed independently of the page."""
     paired = []
     for pair in zip(outcomes_of(row, BALLS), outcomes_of(against, BALLS), strict=True):
-        own, baseline = (outcome.curves["path"] for outcome in pair)
+        own, baseline = (np.array(outcome.curves[measure]) * (1, sign) for outcome in pair)
         reached = min(error for _, error in own) <= baseline[-1][1]
         target = (baseline if reached else own)[-1][1]
         paired.append(np.log(first_crossing(own, target) / first_crossing(baseline, target)))
@@ -151,6 +151,8 @@ def steps_needed(row, against=BASELINE):
 
 def test_the_verdict_on_balls_follows_from_the_stored_curves():
     assert f"{steps_needed(PAPER)} steps" in citing(BALLS.name)
+    good = -change_of_steps(PAPER, measure="good", sign=-1)[[0, 2, 1]]
+    assert f"good clips, it needs {in_percent(good)} fewer" in citing(BALLS.name)
     assert f"{-change_of_steps(PAPER)[0]:.0f}% fewer steps" in (ROOT / "README.md").read_text()
 
 

@@ -13,7 +13,14 @@ import pytest
 from tests.processes import ROOT
 
 DURATIONS = ROOT / "tests/durations.json"
-QUICK_SECONDS = 5.0
+QUICK_SECONDS = 2.4
+CORE_SECONDS = 15.0
+"""CI runs the slow files up to this duration, and those in ``CORE``."""
+CORE = (
+    *("whole", "tests/releases/test_stored.py", "tests/releases/test_tokenizers.py"),
+    *("tests/launchers/recipe/test_ends.py", "tests/stages/test_stateful_layers.py"),
+    "tests/test_results.py",
+)
 PIPELINES = {"whole": "whole", "flat_project": "flat_project|project"}
 """The pipelines that tests/stages/conftest.py trains, and the fixtures that need each of them."""
 
@@ -47,6 +54,12 @@ class Durations:
 
     def tier(self, file):
         return "slow" if self.seconds(file) > QUICK_SECONDS else "quick"
+
+    def is_in(self, tier, file):
+        if tier != "slow-core":
+            return self.tier(file) == tier
+        is_kept = self.seconds(file) <= CORE_SECONDS or unit_of(file) in CORE
+        return self.tier(file) == "slow" and is_kept
 
     def pytest_runtest_logreport(self, report):
         self._measured[report.nodeid.partition("::")[0]] += report.duration
