@@ -41,16 +41,18 @@ def check_network(config: NetworkConfig, *, tolerance: float = 1e-5, side: int =
         found = [*check.state(), *check.segments()]
         if isinstance(network := check.built().eval(), Backbone) and not found:
             with torch.no_grad():
-                found = [*check.shapes(network)] or [
-                    *check.causality(network),
-                    *check.streaming(network),
-                ]
+                for subject in (check.shapes, check.causality, check.streaming):
+                    found = found or list(subject(network))  # each builds on the one before
     if found:
         raise AssertionError("\n".join(f"{config.name}: {line}" for line in dict.fromkeys(found)))
 
 
 def _random(*shape: int, seed: int = 1) -> Tensor:
     return torch.rand(shape, generator=torch.Generator().manual_seed(seed)) * 2 - 1
+
+
+def _moments(posterior: Posterior) -> list[Tensor]:
+    return [posterior.mean, posterior.logvar]
 
 
 def _frames(backbone: Backbone, groups: int) -> int:
@@ -87,7 +89,7 @@ class _Check:
         torch.default_generator.manual_seed(seed)
         if isinstance(network, Backbone):
             posterior = network.encode(_clip(network, 3, seed=data))
-            return [*posterior, network.decode(posterior.mean)]
+            return [*_moments(posterior), network.decode(posterior.mean)]
         if isinstance(network, Denoiser) and isinstance(config := self._config, DenoiserConfig):
             x = _random(2, config.latent_channels, config.fixed_groups or 3, 4, 4, seed=data)
             label = torch.zeros(2, dtype=torch.long) if config.num_classes else None
@@ -158,7 +160,7 @@ class _Check:
             yield "every parameter must belong to either its encoder or its decoder"
         for groups, *cells in ((1, 1, 2), (2, 2, 1), (5, 3, 1)):
             x = _clip(backbone, groups, cells)
-            mean, logvar = backbone.encode(x)
+            mean, logvar = _moments(backbone.encode(x))
             wanted = (1, backbone.latent_channels, groups, *cells)
             if not mean.shape == logvar.shape == wanted or backbone.decode(mean).shape != x.shape:
                 yield f"by its stride, {tuple(x.shape)} must encode to {wanted}, and decode back"
@@ -166,9 +168,11 @@ class _Check:
     def causality(self, backbone: Backbone) -> Iterator[str]:
         """Observed groups never depend on withheld ones."""
         x, counts = _clip(backbone, 4, batch=3), (1, 4, 3)
-        whole, masked = backbone.encode(x), backbone.encode(x, torch.tensor(counts))
+        whole, masked = (
+            _moments(backbone.encode(x, seen)) for seen in (None, torch.tensor(counts))
+        )
         for index, groups in enumerate(counts):
-            alone = backbone.encode(x[index : index + 1, :, : _frames(backbone, groups)])
+            alone = _moments(backbone.encode(x[index : index + 1, :, : _frames(backbone, groups)]))
             part = slice(index, index + 1), slice(None), slice(groups)
             if backbone.causal and not self._same([one[part] for one in whole], alone):
                 yield "it is declared causal, but its latents depend on later frames or other clips"
@@ -181,7 +185,7 @@ class _Check:
             return
         x = _clip(backbone, 5)
         posterior = backbone.encode(x)
-        whole = [*posterior, backbone.decode(posterior.mean)]
+        whole = [*_moments(posterior), backbone.decode(posterior.mean)]
         coders: Any = backbone.encoder, backbone.decoder
         for ends in ((1, 2, 3, 4, 5), (1, 3, 5), (1, 5), (5,), (2, 5)):
             moments, pixels, seen, known = [], [], None, None
@@ -191,6 +195,9 @@ class _Check:
                 decoded, known = coders[1].stream(posterior.mean[:, :, begin:end], known)
                 moments.append(encoded)
                 pixels.append(decoded)
-            joined = [*Posterior.from_moments(torch.cat(moments, dim=2)), torch.cat(pixels, dim=2)]
+            joined = [
+                *_moments(Posterior.from_moments(torch.cat(moments, dim=2))),
+                torch.cat(pixels, dim=2),
+            ]
             if not self._same(joined, whole):
                 yield "it is declared to stream, but chunks give another result than the whole clip"

@@ -158,6 +158,8 @@ class Survey:
     def _stays(self, item: Item, present: Collection[str]) -> bool:
         run, found = item.path, fingerprint(str(item.path))
         known = OWN | {name.partition("/")[0] for name in recorded_files(run)}
+        if peek_config(run).get("stage") == "evaluate_overfit":
+            known |= {"export", "index.html"}
         entries = [*run.glob("[!.]*"), *run.glob("checkpoints/[!.]*")]
         entries += run.glob(f"checkpoints/{ABANDONED}*/[!.]*")
         known |= {path.parent.name for path in abandoned_folders(run / "checkpoints")}

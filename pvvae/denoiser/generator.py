@@ -27,7 +27,7 @@ from pvvae.pretrained.text_encoder import TextConfig, TextEncoder
 from pvvae.pretrained.vae_folder import AutoencoderConfig, describe
 from pvvae.pretrained.vae_source import open_vae, vae_versions
 from pvvae.run.fingerprints import places_of
-from pvvae.run.folder import is_run, step_of_folder
+from pvvae.run.folder import is_run, run_of, step_of_folder
 from pvvae.run.progress import say
 from pvvae.vae.predictor import prediction_facts
 
@@ -201,6 +201,8 @@ class Generator(Sampleable):
                 problem, found = f"its VAE does not open ({error})", None
             if found is not None:
                 checkpoint, vae = found
+                if checkpoint is not None and run_of(checkpoint).resolve() != Path(name).resolve():
+                    source = str(run_of(checkpoint))  # a run that has been replaced
                 if checkpoint is not None:
                     say(
                         f"{name}: has trained on or been replaced; decoding with step "

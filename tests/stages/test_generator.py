@@ -60,7 +60,7 @@ def test_a_vae_that_has_trained_on_decodes_with_the_step_that_made_the_latents(c
     before = sample("--num", 1, run="runs/second")
     train("vae", "steps=2")
     assert np.array_equal(sample("--num", 1, run="runs/second", out="again"), before)
-    assert "has trained on; decoding with step 1," in capsys.readouterr().err
+    assert "or been replaced; decoding with step 1," in capsys.readouterr().err
     shutil.rmtree("runs/vae/checkpoints/step_00000001")
     with pytest.raises(ConfigError, match=r"the encoder of .*runs/vae has changed since"):
         open_generator("runs/second").vae()

@@ -232,7 +232,7 @@ def test_a_kept_step_of_latte_samples():
 @pytest.mark.parametrize("trains", [False, pytest.param(True, marks=pytest.mark.matrix)])
 def test_the_study_of_data_size_starts_from_the_pipeline(trains, capsys):
     words = documented("studies.md", "data_size.yaml")
-    assert cli.main([*words, "seeds=[0]"] if trains else [*words, "--dry-run"]) == 0
+    assert cli.main([*words, "seeds=[0]"] if trains else [*words, "--commands"]) == 0
     said = capsys.readouterr().out
     assert (
         "twice the source videos (36 instead of 18)" if trains else "--videos --fraction 1/16"
@@ -244,7 +244,8 @@ def test_freeing_the_disk_outdates_nothing(tmp_path, monkeypatch, capsys):
         return sum(path.stat().st_size for path in RUNS.glob("*/checkpoints/**/*.safetensors"))
 
     for folder in (RUNS, "data", "DIR"):
-        shutil.copytree(folder, tmp_path / folder)
+        # The runs of other tests have left notes, which would keep the checkpoints that they read.
+        shutil.copytree(folder, tmp_path / folder, ignore=shutil.ignore_patterns(".readers"))
     monkeypatch.chdir(tmp_path)
     before, weights = stored(), Autoencoder.from_run(RUNS).state_dict()
     assert cli.main(documented("runs.md", "--unneeded")) == 0

@@ -1,7 +1,7 @@
 # The paper's claim about speed, in a synthetic world with exact scores. docs/balls.md explains the analysis.
 # Run: pvvae study configs/studies/prediction/balls.yaml size=mini
 title: "Does prediction make latents easier to learn?"
-folder: runs/studies/prediction
+folder: runs/studies/prediction/balls
 note: >-
   The clips are synthetic bouncing balls, so the result need not carry over to real video. Each row trains the paper's VAE from random weights, and
   fine-tunes its decoder in the same way. The same Latte then learns its latents at a constant rate, and samples from noise at every validation.

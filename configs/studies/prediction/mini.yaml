@@ -2,7 +2,7 @@
 # Run: pvvae study configs/studies/prediction/mini.yaml videos=DIR
 # Rows, measures, claims and seeds were fixed before the runs. Latte's recipe was chosen on the baseline's latents alone (docs/results/latte-recipe).
 title: "Does prediction make latents easier to learn?"
-folder: runs/studies/prediction
+folder: runs/studies/prediction/mini
 note: >-
   Each row trains the paper's VAE from random weights, and fine-tunes its decoder in the same way. The same Latte then learns its latents,
   without classes or given frames. Every seed has its own VAE. The clips have 32 pixels, and any camera motion that was added is synthetic.

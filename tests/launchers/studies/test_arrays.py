@@ -169,7 +169,7 @@ def test_a_dry_run_writes_nothing(
     ask: Ask, path: Path, tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     ask()
-    assert cli.main(["study", str(path), "--dry-run", "--seeds", "0"]) == 0
+    assert cli.main(["study", str(path), "--commands", "--seeds", "0"]) == 0
     printed = capsys.readouterr().out
     assert "Toy: 2 cells x 1 seed, 3 runs" in printed
     assert "  images: 1 run for 2 cells, 0 finished" in printed

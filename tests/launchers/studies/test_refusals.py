@@ -45,7 +45,7 @@ def test_pilots_and_begun_studies_get_a_warning_and_single_seeds_of_many_none(st
 
 def test_a_dry_run_warns_after_its_commands(plain, path, capsys):
     path.write_text(yaml.safe_dump(plain, sort_keys=False))
-    assert cli.main(["study", str(path), "seeds=[0]", "--dry-run", "--pilot"]) == 0
+    assert cli.main(["study", str(path), "seeds=[0]", "--commands", "--pilot"]) == 0
     before, _, after = capsys.readouterr().out.partition("warning: ")
     assert "pvvae train" in before and after and "pvvae train" not in after
 

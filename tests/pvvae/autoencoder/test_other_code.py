@@ -43,4 +43,4 @@ def test_impossible_sizes_are_refused():
             ball_clips(**sizes)
     frame = np.zeros((1, 4096, 4096, 3), np.uint8)
     with pytest.raises(ConfigError, match="do not fit into memory"):
-        Autoencoder.from_pretrained("box:balls").encode_video(frame, frames=9997)
+        Autoencoder.from_pretrained("box:balls").encode_video(frame, frames=99997, normalized=False)

@@ -118,8 +118,11 @@ def _with_design(files: Files, choice: Keys) -> tuple[Files, dict[str, Any] | No
             changed = _difference(codec.read_yaml(file), codec.read_yaml(design), stated)
             for key in ("size", "videos"):
                 (changed.get("variables") or {}).pop(key, None)
-            changed = {k: v for k, v in changed.items() if k not in (*SECTIONS, "plugins")}
-            return [*config_files(design), *above], changed
+            changed = {
+                k: v for k, v in changed.items() if k not in (*SECTIONS, "plugins", "folder")
+            }
+            folder = {key: value for key, value in codec.read_yaml(file).items() if key == "folder"}
+            return [*config_files(design), (file, folder), *above], changed
     return files, None
 
 
