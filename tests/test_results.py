@@ -152,7 +152,8 @@ def steps_needed(row, against=BASELINE):
 def test_the_verdict_on_balls_follows_from_the_stored_curves():
     assert f"{steps_needed(PAPER)} steps" in citing(BALLS.name)
     good = -change_of_steps(PAPER, measure="good", sign=-1)[[0, 2, 1]]
-    assert f"good clips, it needs {in_percent(good)} fewer" in citing(BALLS.name)
+    line = "it needs {:.0f}% fewer, with an interval of {:.0f}% to {:.0f}%".format(*good)
+    assert line in citing(BALLS.name)
     assert f"{-change_of_steps(PAPER)[0]:.0f}% fewer steps" in (ROOT / "README.md").read_text()
 
 

@@ -130,7 +130,7 @@ class SizeFiles:
         ]
 
     def applied(self, stage: Stage, network: str | None, *, but: tuple[str, ...] = ()) -> Stage:
-        """The stage at this size, without our keys that begin as one of ``but``."""
+        """The stage at this size, without the keys that begin as one of ``but``."""
         sections, names = self.sections(network), set(program.names())
 
         def by_section(keys: Mapping[str, Any], among: list[Change]) -> Iterator[Change]:
@@ -140,8 +140,7 @@ class SizeFiles:
                 return next(found, among[-1])
 
             for section, items in groupby(keys_for(stage, keys, names=names).items(), section_of):
-                left_out = but if section.author == "us" else ()
-                yield replace(section, sets={k: v for k, v in items if not k.startswith(left_out)})
+                yield replace(section, sets={k: v for k, v in items if not k.startswith(but)})
 
         stage = stage.under(*list(by_section(self.size.keys(network), sections)))
         # An inherited key for one stage or network must not hide the user's key for all of them.

@@ -272,7 +272,7 @@ class Autoencoder(nn.Module):
         if not torch.compiler.is_compiling() and self._seems_normalized(z.detach()):
             warnings.warn(
                 "tokens: these latents are far from the codes, as normalised ones are, whose ids "
-                "are wrong; pass normalized=False to encode_video or StoredLatents",
+                "are wrong; encode or read the latents with normalized=False",
                 stacklevel=2,
             )
         return quantizer.tokens(z)

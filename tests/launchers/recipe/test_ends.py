@@ -9,6 +9,7 @@ from PIL import Image
 
 from launchers import cli
 from pvvae.config.layers import ORIGINS
+from pvvae.errors import ConfigError
 from pvvae.run.folder import read_config
 from tests.launchers.pipelines.pipelines import run_stages_here
 from tests.launchers.recipe.conftest import paper, write_videos
@@ -121,8 +122,10 @@ def test_every_pair_of_variables_samples_or_is_refused(started, capsys):
         return [*chosen, *["prepare.clips=8", "prepare.held_out=2"] * (VARIABLES[0] in chosen)]
 
     def is_accepted(chosen):
-        status = run(*words_of(chosen), "--dry-run", "--no-check")
-        return status == 0 and not paper(*WORDS, *words_of(chosen), network="vit").problems
+        try:
+            return not paper(*WORDS, *words_of(chosen), network="vit").problems
+        except ConfigError:
+            return False
 
     pairs = list(itertools.combinations(VARIABLES, 2))
     accepted = {frozenset(pair) for pair in pairs if is_accepted(pair)}
@@ -134,7 +137,7 @@ def test_every_pair_of_variables_samples_or_is_refused(started, capsys):
             chosen |= {word} if all({word, one} in accepted for one in chosen) else set()
         runs += 1
         for words in (chosen, chosen - {VARIABLES[-1]}):
-            assert run(*words_of(words), f"folder=runs/{runs}") == 0, (
+            assert run(*words_of(words), f"folder=runs/{runs}", "optimizer.lr=1e-4") == 0, (
                 words,
                 capsys.readouterr().err[-600:],
             )

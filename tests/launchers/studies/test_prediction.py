@@ -210,7 +210,7 @@ def test_missing_videos_stop_a_run_but_not_a_dry_run(capsys):
     assert cli.main(words) == 2
     assert "videos: nowhere: no such folder" in capsys.readouterr().err
     assert not Path("runs").exists()
-    assert cli.main([*words, "--dry-run"]) == 0
+    assert cli.main([*words, "--commands"]) == 0
     assert "data.train=nowhere/train" in capsys.readouterr().out
 
 
