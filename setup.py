@@ -43,7 +43,7 @@ setup(
         "opencv-python-headless>=4.5.5",  # optical flow (pvvae analyze)
         "packaging>=20",
         "pillow>=11.3",  # reads AVIF
-        "safetensors>=0.3.2",
+        "safetensors>=0.4.3",  # reads one row of a tensor
         "scipy>=1.9.2",
         "shtab>=1.9",  # completes in fish
         "tqdm>=4.60",

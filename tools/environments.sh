@@ -36,7 +36,7 @@ install_step() {
     python=$(find_python)
     "$python" -m venv --clear "$home"
     if [ "$kind" = video ]; then
-        pip av einops matplotlib numpy opencv-python-headless pillow pyyaml scipy tqdm pytest pytest-timeout
+        pip av einops numpy opencv-python-headless pillow pyyaml scipy tqdm pytest pytest-timeout
         return
     fi
     # Building in a copy keeps the leftovers of earlier builds out of the wheel.
@@ -55,8 +55,8 @@ install_step() {
 
 test_step() {
     if [ "$kind" = video ]; then
-        # The suite's conftest.py and these two files import torch.
-        "$home/bin/python" -m pytest --confcutdir tests/pvvae tests/pvvae/data/video \
+        # The suite's conftest.py and the tests that are left out need the whole package.
+        "$home/bin/python" -m pytest --confcutdir tests/pvvae tests/pvvae/data/video -k "not packing_or_inspecting" \
             --ignore tests/pvvae/data/video/test_conversion.py --ignore tests/pvvae/data/video/test_video.py
     else
         "$home/bin/python" -m pytest --tier quick --without-extras

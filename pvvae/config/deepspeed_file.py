@@ -47,7 +47,6 @@ PASSED: dict[str, type] = {
     ZERO + "contiguous_gradients": bool,
     ZERO + "offload_optimizer.pin_memory": bool,
     ZERO + "reduce_scatter": bool,
-    ZERO + "round_robin_gradients": bool,
     ZERO + "stage3_gather_16bit_weights_on_model_save": bool,
     ZERO + "stage3_max_live_parameters": int,
     ZERO + "stage3_max_reuse_distance": int,
@@ -69,6 +68,7 @@ FIXED = {
     "sparse_gradients": False,
     "zero_force_ds_cpu_optimizer": False,
     ZERO + "elastic_checkpoint": False,
+    ZERO + "round_robin_gradients": False,  # it reorders the shards that we save and average
 }
 """Settings that are accepted only with the value that every run has."""
 BATCH = "data.slots and the batch of data.buckets (for Latte, batch and slots)"

@@ -17,9 +17,7 @@ from tests.tiny import CONFIGS
 @pytest.mark.parametrize(
     "promise",
     [
-        contract.shapes_follow_the_strides,
-        contract.a_prefix_encodes_to_the_prefix,
-        contract.chunks_make_the_whole,
+        contract.check_network,
         contract.a_chunk_ends_with_a_group,
         contract.every_parameter_learns,
     ],

@@ -27,7 +27,7 @@ Told = Callable[..., str]
         (
             "backbone.name=unet",
             "backbone.name",
-            "known names: cnn, lapped_cnn, lapped_vit, paired, pca, rae, toy",
+            "known names: cnn, lapped_cnn, lapped_vit, paired, pca",
         ),
         ("sequence_parallel=0", "sequence_parallel", "at least 1"),
         ("steps=many", "steps", "must be a whole number"),

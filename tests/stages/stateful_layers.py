@@ -24,7 +24,7 @@ class Noisy(nn.Dropout):
         return super().forward(x)
 
 
-@register(BackboneConfig, "noisy_vit")
+@register(BackboneConfig, "vit_with_noise")
 @dataclass(frozen=True, kw_only=True)
 class NoisyViTConfig(ViTConfig):
     fault: str = ""

@@ -6,6 +6,7 @@ from pathlib import Path
 import pytest
 import torch
 
+from arch import registry
 from arch.interface import BackboneConfig, DiscriminatorConfig
 from pvvae import config as codec
 from pvvae.data.latents.metadata import encoder_digest
@@ -21,7 +22,7 @@ from tests.stages.toy_runs import SMALL, online
 pytestmark = pytest.mark.usefixtures("group")
 
 VIT = codec.read_overrides(vit().split())["backbone"]
-NOISY = VIT | {"name": "noisy_vit", "bottleneck": {"name": "ema_vq", "codes": 8}}
+NOISY = VIT | {"name": "vit_with_noise", "bottleneck": {"name": "ema_vq", "codes": 8}}
 PLUS = VIT | {"name": "vit_plus", "spatial_window": 32}
 ZERO3 = ["engine.zero_stage=3", "discriminator_engine.zero_stage=3"]
 ZERO3 += ["discriminator_engine.persistent_elements=0", "engine.activation_checkpointing=all"]
@@ -36,7 +37,10 @@ def plugins(tmp_path_factory):
         (folder / name).write_text(text)
     files = [*map(str, folder.glob("*.py")), str(Path(__file__).with_name("stateful_layers.py"))]
     codec.load_plugins({"plugins": files})
-    return files
+    yield files
+    for table in registry._members.values():  # other tests list the known names
+        for name in ("ema_vq", "forcing", "staggered", "vit_with_noise", "spectral"):
+            table.pop(name, None)
 
 
 @pytest.fixture(scope="module")
@@ -141,4 +145,6 @@ def test_the_public_check_passes_these_networks_and_names_each_planted_fault():
     }
     for fault, line in faults.items():
         with pytest.raises(AssertionError, match=line):
-            check_network(codec.decode(BackboneConfig, VIT | {"name": "noisy_vit", "fault": fault}))
+            check_network(
+                codec.decode(BackboneConfig, VIT | {"name": "vit_with_noise", "fault": fault})
+            )

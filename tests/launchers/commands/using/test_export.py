@@ -114,7 +114,7 @@ def test_weights_that_cannot_be_used_are_one_line(
 ) -> None:
     words = ["reconstruct", videos / "left/left.mp4", tmp_path / "out.mp4", "--run", folder]
     path = folder / "diffusion_pytorch_model.safetensors"
-    whole, weights = path.read_bytes(), load_file(path)
+    whole, weights = path.read_bytes(), {k: v.clone() for k, v in load_file(path).items()}
     path.write_bytes(whole[:-4])
     assert told(*words).startswith(f"{path}: not a whole safetensors file")
     save_file(weights | {"backbone.encoder.bias": torch.full((8,), torch.nan)}, path)
