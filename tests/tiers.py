@@ -19,6 +19,7 @@ CORE_SECONDS = 15.0
 CORE = (
     *("whole", "tests/releases/test_stored.py", "tests/releases/test_tokenizers.py"),
     *("tests/launchers/recipe/test_ends.py", "tests/stages/test_stateful_layers.py"),
+    *("tests/launchers/recipe/test_layers.py", "tests/arch/test_vit_plus.py"),
     "tests/test_results.py",
 )
 PIPELINES = {"whole": "whole", "flat_project": "flat_project|project"}

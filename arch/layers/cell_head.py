@@ -44,7 +44,8 @@ class CellMixer(nn.Module):
         x = rearrange(self.unfold(tokens), "b t h w (i j c) -> (b t) (h i) (w j) c", i=n, j=n)
         x = x + self.mix(F.pad(x.movedim(3, 1), (1, 1, 1, 1), "replicate")).movedim(1, 3)
         x = x + self.narrow(F.gelu(self.wide(x)))
-        return rearrange(x, "(b t) h w c -> b t h w c", t=tokens.shape[1])
+        cells: Tensor = rearrange(x, "(b t) h w c -> b t h w c", t=tokens.shape[1])
+        return cells
 
 
 class BlendedSquares(nn.Linear):

@@ -167,7 +167,7 @@ class _Chain:
         for _ in self._coming:
             if not (maker := self._maker(vae)) or maker.interface.output != "decoder":
                 break
-            vae = getattr(maker.config, "teacher", None) or getattr(maker.config, "init", vae)
+            vae = getattr(maker.config, "teacher", None) or maker.plain.get("init") or vae
         return vae
 
     def _check_decoder(self, vae: Vae | None, latents: _Latents, *, key: str) -> None:

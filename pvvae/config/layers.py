@@ -180,14 +180,12 @@ def is_placeholder(value: Any) -> bool:
 
 def with_origins(resolved: Mapping[str, Any], changes: Sequence[Change]) -> str:
     """A resolved config as YAML, in which a comment gives the origin of every value."""
-    given: list[tuple[str, Any, Change]] = [
-        (path, value, one) for one in changes for path, value in dotted(one.sets).items()
-    ]
+    given = [(path, value, one) for one in changes for path, value in dotted(one.sets).items()]
 
     def origin(path: str, value: Any) -> str:
         for key, stated, change in reversed(given):
             if key == path and not (stated in (None, "auto") and stated != value):
-                return change.origin
+                return str(change.origin)
             if f"{path}.".startswith(f"{key.removesuffix('.like')}.") and stated != {}:
                 if key != path and stated is None:  # a later layer turned the section on again
                     break

@@ -29,9 +29,9 @@ class TrainingState(LayerState):
         for module in network.modules():
             if hasattr(module, "whole_clips"):  # ZeRO 3 gathers weights only around `forward`
                 vars(module)["whole_clips"] = module.training
-            for key, hook in list(module._forward_pre_hooks.items()):
+            for number, hook in list(module._forward_pre_hooks.items()):
                 if isinstance(hook, SpectralNorm | WeightNorm):  # they need the gathered weight
-                    module._forward_pre_hooks[key] = module._forward_pre_hooks.pop(key)
+                    module._forward_pre_hooks[number] = module._forward_pre_hooks.pop(number)
         # DeepSpeed casts only parameters, but these layers need one type for all their tensors.
         for key, value in self.buffers().items():
             if value.is_floating_point() and (
