@@ -39,7 +39,10 @@ from arch.interop.weights import read_weights as read_weights
 from arch.latents import LatentFacts as LatentFacts
 from arch.latents import Posterior as Posterior
 from arch.latents import Stride as Stride
+from arch.layers.state import Buffers as Buffers
+from arch.layers.state import LayerState as LayerState
 from arch.layers.state import RunningStatistics as RunningStatistics
+from arch.layers.state import Sums as Sums
 from arch.layers.state import update_statistics as update_statistics
 from arch.layers.streaming import Past as Past
 from arch.layers.streaming import Stream as Stream

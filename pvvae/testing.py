@@ -13,11 +13,12 @@ from arch.interface import (
     Denoiser,
     DenoiserConfig,
     DiscriminatorConfig,
+    LayerState,
     Network,
     Posterior,
     Text,
+    update_statistics,
 )
-from arch.layers.state import LayerState, update_statistics
 from pvvae.engine import recompute
 
 __all__ = ["check_network"]

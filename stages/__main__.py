@@ -98,11 +98,11 @@ def main(words: Sequence[str] | None = None, *, check_first: bool = False) -> in
 
 def _run(path: Path, overrides: Sequence[str], *, check_first: bool) -> None:
     from pvvae import distributed
-    from pvvae.config.layers import changes_of_run
     from pvvae.engine import start, stop
     from pvvae.engine.segments import compile_caches
     from pvvae.metrics.closing_line import closing_line
     from pvvae.run.group_hang import ended_if_hung
+    from pvvae.run.origins import changes_of_run
     from pvvae.run.progress import say
     from pvvae.run.resume import recording
     from stages import program

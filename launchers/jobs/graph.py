@@ -16,11 +16,11 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, Literal
 
 from launchers.jobs.command import Command, ConsoleCommand, StageCommand, typed
-from pvvae.config.layers import leave_changes
 from pvvae.errors import ConfigError
 from pvvae.run.declarations import NamedInput, interface_of
 from pvvae.run.inputs import inputs_of
 from pvvae.run.interface import Interface
+from pvvae.run.origins import leave_changes
 from stages import program
 
 if TYPE_CHECKING:

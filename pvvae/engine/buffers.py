@@ -12,7 +12,7 @@ from torch.nn.utils.parametrizations import _SpectralNorm
 from torch.nn.utils.spectral_norm import SpectralNorm
 from torch.nn.utils.weight_norm import WeightNorm
 
-from arch.layers.state import LayerState, Sums, update_statistics
+from arch.interface import LayerState, Sums, update_statistics
 from pvvae import distributed, seeding
 from pvvae.run.progress import say
 

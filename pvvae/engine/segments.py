@@ -13,8 +13,7 @@ from torch import Tensor, nn
 from torch._subclasses.fake_tensor import is_fake
 from torch.utils.checkpoint import checkpoint
 
-from arch.interface import Network
-from arch.layers.state import Buffers, LayerState
+from arch.interface import Buffers, LayerState, Network
 from pvvae.errors import ConfigError
 
 # --- Activation checkpointing

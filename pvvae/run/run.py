@@ -29,7 +29,7 @@ from arch.ranges import Seed
 from arch.registry import file_name
 from pvvae import config as codec
 from pvvae import distributed, formats
-from pvvae.config.layers import ORIGINS, forget_changes, with_origins
+from pvvae.config.layers import ORIGINS, with_origins
 from pvvae.files import raise_if_unwritable, write_json, write_text
 from pvvae.run.completeness import FINISHED, lost_file, record_results
 from pvvae.run.data_seen import DATA_SEEN, data_named, data_seen, index_digest, value_at
@@ -54,6 +54,7 @@ from pvvae.run.folder import (
 )
 from pvvae.run.inputs import GENERATOR, keep_inputs, notes_on_inputs
 from pvvae.run.interface import DECLARED
+from pvvae.run.origins import forget_changes
 from pvvae.run.processes import lock_folder, unlock_folder
 from pvvae.run.progress import say
 from pvvae.run.readers import STARTED_AT, note_reader

@@ -9,7 +9,7 @@ from launchers.jobs.command import StageCommand
 from launchers.pipelines.pipeline import read_pipeline
 from launchers.slurm import batches
 from pvvae.config import read_overrides
-from pvvae.config.layers import changes_of_run
+from pvvae.run.origins import changes_of_run
 from pvvae.run.resume import recording
 from stages import program
 
