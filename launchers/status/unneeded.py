@@ -158,7 +158,7 @@ class Survey:
     def _stays(self, item: Item, present: Collection[str]) -> bool:
         run, found = item.path, fingerprint(str(item.path))
         known = OWN | {name.partition("/")[0] for name in recorded_files(run)}
-        if peek_config(run).get("stage") == "evaluate_overfit":
+        if is_run(run) and peek_config(run).get("stage") == "evaluate_overfit":
             known |= {"export", "index.html"}
         entries = [*run.glob("[!.]*"), *run.glob("checkpoints/[!.]*")]
         entries += run.glob(f"checkpoints/{ABANDONED}*/[!.]*")
