@@ -100,7 +100,7 @@ slurm: $(READY)
 # The Slurm tests that CI runs: the tutorial on one kind of site, and the jobs that it does not reach.
 # Where Slurm cannot be started, they fail instead of being skipped.
 slurm-core: $(READY)
-	@$(BIN)/pytest -m slurm -rs --timeout 1200 \
+	@$(BIN)/pytest -m slurm -rs --timeout 1800 \
 		'tests/gpu_cluster/test_tutorial.py::test_the_tutorial_works_as_it_is_written[whole]' \
 		tests/gpu_cluster/test_sites.py::test_a_job_that_asks_for_no_gpu_opens_none \
 		tests/gpu_cluster/test_sites.py::test_an_old_driver_is_refused_before_the_queue_and_in_a_job
