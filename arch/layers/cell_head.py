@@ -65,15 +65,21 @@ class BlendedSquares(nn.Linear):
         """``first`` says whether this chunk is the start of the clip."""
         size = self.side + 2 * self.margin
         kernel = rearrange(self.weight, "(out h w) c -> c out h w", h=size, w=size)
-        x = F.conv_transpose2d(
-            rearrange(cells, "b t h w c -> (b t) h w c").movedim(3, 1),
-            kernel * self._tent(kernel, inset=0),
-            stride=self.side,
-            padding=self.margin,
-        )
+        planes = rearrange(cells, "b t h w c -> (b t) h w c").movedim(3, 1)
+        x = self._overlaid(planes, kernel * self._tent(kernel, inset=0))
         x = x / self._tent(x, inset=self.margin)  # fewer squares cover the frame's border
         groups = rearrange(x, "(b t) (r c) h w -> b c t r h w", t=cells.shape[1], r=self.frames)
         return join_groups(groups, first=first)
+
+    def _overlaid(self, planes: Tensor, kernel: Tensor) -> Tensor:
+        """The sum of all cells' squares, which is a transposed convolution."""
+        is_bf16 = planes.dtype == torch.bfloat16 or torch.is_autocast_enabled("cpu")
+        if not (planes.is_cpu and is_bf16):
+            return F.conv_transpose2d(planes, kernel, stride=self.side, padding=self.margin)
+        # On CPUs with AMX, oneDNN's bf16 gradient of that convolution is wrong (torch 2.13).
+        squares = (planes.flatten(2).mT @ kernel.flatten(1)).mT
+        frame = planes.shape[2] * self.side, planes.shape[3] * self.side
+        return F.fold(squares, frame, kernel.shape[2], padding=self.margin, stride=self.side)
 
     def _tent(self, like: Tensor, *, inset: int) -> Tensor:
         """Weights (h, w) that rise to 1 across an overlap, which lacks ``inset`` pixels."""

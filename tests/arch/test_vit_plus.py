@@ -104,3 +104,15 @@ def test_a_trained_model_takes_windows_and_keeps_them_when_it_is_saved(tmp_path)
     assert not torch.allclose(vae(large).sample, before[1], atol=0.01)
     vae.save_pretrained(tmp_path)
     assert torch.equal(Autoencoder.from_pretrained(tmp_path)(large).sample, vae(large).sample)
+
+
+@pytest.mark.parametrize("autocast", [False, True])
+def test_the_heads_gradient_in_bf16_is_that_of_fp32(autocast):
+    torch.manual_seed(0)
+    head = BlendedSquares(64, frames=4, side=4)
+    cells, weights = torch.randn(2, 5, 12, 12, 64), torch.randn(2, 3, 17, 48, 48)
+    [exact] = torch.autograd.grad(head(cells.requires_grad_()), cells, weights)
+    with torch.autocast("cpu", enabled=autocast):
+        pixels = (head if autocast else head.bfloat16())(cells.bfloat16())
+    [found] = torch.autograd.grad(pixels.float(), cells, weights)
+    assert (found - exact).norm() < 0.02 * exact.norm()
