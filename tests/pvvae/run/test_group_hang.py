@@ -57,10 +57,10 @@ def test_long_work_that_gives_signs_is_not_ended(tmp_path, clock):
         one.check()
 
     map_over_sp_groups(5, look, sp_size=1)
-    bar = progress("encoding", 5)
-    for _ in range(5):
-        look(0)
-        bar.update()
+    with progress("encoding", 5) as bar:
+        for _ in range(5):
+            look(0)
+            bar.update()
     assert (left, one.path.exists()) == ([], False)
 
 
