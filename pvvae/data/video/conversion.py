@@ -5,6 +5,7 @@ from dataclasses import dataclass
 from fractions import Fraction
 from typing import Any
 
+import av
 import cv2
 import numpy as np
 from av.sidedata.sidedata import SideDataContainer
@@ -328,6 +329,28 @@ class Conversion:
         for frame, out in zip(frames, pixels, strict=True):
             self._colours.shrink(frame, out, wanted.part)
         return pixels
+
+
+def coded_frame(pixels: NDArray[np.uint8], stream: Any, reformatter: VideoReformatter) -> Any:
+    """Convert RGB (H, W, 3) to an ``av.VideoFrame`` in the pixel format of an output stream.
+
+    H.264's chroma lies on the even columns. swscale samples it between two columns, which would
+    move all colours by half a pixel, so that codec's chroma is subsampled here.
+    """
+    rgb = av.VideoFrame.from_ndarray(np.ascontiguousarray(pixels), format="rgb24")
+    if stream.pix_fmt != "yuv420p" or stream.codec_context.name != "libx264":
+        return reformatter.reformat(rgb, format=stream.pix_fmt, interpolation=EXACT, threads=1)
+    full = reformatter.reformat(rgb, format="yuv444p", interpolation=EXACT, threads=1)
+    luma, *chroma = (plane_values(plane, np.uint8)[:, : full.width] for plane in full.planes)
+    planes = np.concatenate([luma, *map(_halved, chroma)], axis=None)
+    return av.VideoFrame.from_ndarray(planes.reshape(-1, full.width), format="yuv420p")
+
+
+def _halved(chroma: NDArray[np.uint8]) -> NDArray[np.uint8]:
+    """Average pairs of rows, and filter the even columns with the weights 1, 2, 1."""
+    rows = chroma[::2].astype(np.uint16) + chroma[1::2]
+    left = np.concatenate([rows[:, :1], rows[:, 1:-1:2]], axis=1)
+    return np.asarray((left + 2 * rows[:, ::2] + rows[:, 1::2] + 4) >> 3, np.uint8)
 
 
 def tag_colours(stream: Any) -> None:

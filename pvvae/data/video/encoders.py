@@ -16,7 +16,7 @@ from av.video.reformatter import VideoReformatter
 from numpy.typing import NDArray
 from PIL import Image
 
-from pvvae.data.video.conversion import EXACT, tag_colours
+from pvvae.data.video.conversion import coded_frame, tag_colours
 from pvvae.errors import ConfigError
 from pvvae.files import write_atomic
 from pvvae.user_values import as_uint8
@@ -96,8 +96,7 @@ def _encode(
                 stream = _stream(container, pixels.shape, fps=fps, aspect=aspect)
                 if stamps is not None:
                     stream.codec_context.time_base = stamps[0]
-            rgb = av.VideoFrame.from_ndarray(np.ascontiguousarray(pixels), format="rgb24")
-            coded = reformatter.reformat(rgb, format=stream.pix_fmt, interpolation=EXACT, threads=1)
+            coded = coded_frame(pixels, stream, reformatter)
             if stamps is not None:
                 coded.time_base, coded.pts = stamps[0], stamps[1][i]
             container.mux(_lasting(stream.encode(coded), stamps))

@@ -14,9 +14,10 @@ from typing import Any
 import av
 import numpy as np
 import torch
+from av.video.reformatter import VideoReformatter
 from PIL import Image
 
-from pvvae.data.video.conversion import tag_colours
+from pvvae.data.video.conversion import coded_frame, tag_colours
 from pvvae.data.video.encoders import CRF, REPEATABLE
 from pvvae.data.video.video import Frames
 from pvvae.metrics.pixel_errors import flat_frames, inflation
@@ -70,8 +71,9 @@ def video_uri(frames: Frames) -> str:
         stream.codec_context.thread_count = 1
         stream.height, stream.width, stream.pix_fmt = *frames.shape[1:3], "yuv420p"
         tag_colours(stream)
+        reformatter = VideoReformatter()
         for frame in frames:
-            container.mux(stream.encode(av.VideoFrame.from_ndarray(frame, format="rgb24")))
+            container.mux(stream.encode(coded_frame(frame, stream, reformatter)))
         container.mux(stream.encode(None))
     return _uri("video/mp4", file.getvalue())
 

@@ -14,7 +14,7 @@ from numpy.typing import NDArray
 
 from pvvae.data.shards.tars import sealed
 from pvvae.data.video.clip_files import read_array
-from pvvae.data.video.conversion import EXACT, tag_colours
+from pvvae.data.video.conversion import coded_frame, tag_colours
 from pvvae.data.video.crops import resize_short_side
 from pvvae.data.video.encoders import REPEATABLE, SLOWEST
 from pvvae.data.video.flaws import FlawFinder
@@ -63,11 +63,7 @@ class ShotFile:
             self.height, self.width = (side // 2 * 2 for side in frame.shape[:2])
             self._stream.height, self._stream.width = self.height, self.width
             self._stream.pix_fmt = "yuv420p"
-        pixels = np.ascontiguousarray(frame[: self.height, : self.width])
-        picture = av.VideoFrame.from_ndarray(pixels, format="rgb24")
-        coded = self._reformatter.reformat(
-            picture, format="yuv420p", interpolation=EXACT, threads=1
-        )
+        coded = coded_frame(frame[: self.height, : self.width], self._stream, self._reformatter)
         self._container.mux(self._stream.encode(coded))
         self.frames += 1
 
