@@ -10,9 +10,13 @@ import torch
 from packaging.requirements import Requirement
 
 PROGRAM = """
-import importlib.util, pathlib, re, sys
+import importlib.util, pathlib, pickle, re, shutil, sys
 import torch
-from diffusers import AutoModel
+from diffusers import AutoModel, DiffusionPipeline
+
+class Pipeline(DiffusionPipeline):
+    def __init__(self, vae):
+        self.register_modules(vae=vae)
 
 assert not any(map(importlib.util.find_spec, ("pvvae", "deepspeed", "av", "transformers")))
 torch.set_num_threads(1)
@@ -23,6 +27,13 @@ for folder in sys.argv[1:]:
     exec(re.search(r"(?s)```python(.*?)```", readme)[1].replace("THIS_FOLDER", folder))
     vae.save_pretrained(copy := f"copy{len(outputs)}")
     vae = AutoModel.from_pretrained(copy, trust_remote_code=True)
+    shutil.rmtree(copy)
+    Pipeline(pickle.loads(pickle.dumps(vae))).save_pretrained(copy)
+    assert Pipeline.from_pretrained(copy, vae=vae).vae is vae
+    del sys.modules["modeling_pvvae"]  # as in a new process
+    half = Pipeline.from_pretrained(copy, trust_remote_code=True, torch_dtype=torch.bfloat16)
+    assert half.vae.dtype == torch.bfloat16
+    vae = Pipeline.from_pretrained(copy, trust_remote_code=True).vae
     vae.enable_tiling()
     outputs.append(vae(torch.load("x.pt")).sample)
 torch.save(outputs, "outputs.pt")
@@ -30,7 +41,7 @@ torch.save(outputs, "outputs.pt")
 
 
 def outputs_without_pvvae(folders, x, home):
-    """Each export's reconstruction of ``x``, after its README has run and it was saved again."""
+    """Each export's reconstruction of ``x``, after its README has run and a pipeline saved it."""
     folders = [Path(folder).absolute() for folder in folders]
     (site := home / "site").mkdir()
     names = [name for one in folders for name in (one / "requirements.txt").read_text().split()]

@@ -5,6 +5,7 @@ import hashlib
 import importlib
 import inspect
 import json
+import os
 import re
 import textwrap
 from collections.abc import Iterator, Sequence
@@ -46,6 +47,8 @@ class FrozenFeatures:
         Raises:
             ValueError: if the model is not available, or is no vision Transformer.
         """
+        if revision and revision.startswith("sha256:"):
+            model = _present_folder(model)
         if revision and Path(model).is_dir() and revision_of(model) != revision:
             raise ValueError(
                 f"model {model} has other weights than revision {revision}; restore them, or "
@@ -187,6 +190,17 @@ class FrozenFeatures:
         mean, std = self._moments
         normalised: Tensor = (unit - mean) / std
         return normalised
+
+
+def _present_folder(model: str) -> str:
+    """The folder that a run or an export names, or else the place that the user has moved it to."""
+    moved = os.path.expanduser(os.environ.get("PVVAE_FROZEN_ENCODER", ""))
+    for folder in filter(os.path.isdir, (model, moved)):
+        return folder
+    raise ValueError(
+        f"the frozen encoder's folder {moved or model} is not here; set the environment variable "
+        "PVVAE_FROZEN_ENCODER to a copy of it"
+    )
 
 
 def frozen_in(*networks: nn.Module) -> list[nn.Module]:

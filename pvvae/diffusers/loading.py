@@ -200,11 +200,16 @@ class PublishedModel(Autoencoder, ModelMixin):  # type: ignore[misc]
         write = super(Autoencoder, self).save_pretrained
         sizes = {"variant": variant, "max_shard_size": max_shard_size}
         with placing(folder, variant=variant) as partial:
+            self._write_code(folder)
             write(str(partial), **sizes)
         if push_to_hub:
             hub.setdefault("repo_id", folder.resolve().name)
             with TemporaryDirectory() as copy, hub_errors(hub["repo_id"]):
+                self._write_code(Path(copy))
                 write(copy, push_to_hub=True, **sizes, **hub)
+
+    def _write_code(self, folder: Path) -> None:
+        """Write the source that a saved model needs. Only a standalone export has any."""
 
 
 def _first_argument(given: str | Path | None, folder: str | Path | None) -> str | Path:

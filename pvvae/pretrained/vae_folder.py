@@ -174,6 +174,19 @@ def write_folder(folder: Path, vae: PredictiveVAE, config: AutoencoderConfig) ->
     weight_files.remove_others(folder, {WEIGHTS}, variant=None)
 
 
+def frozen_encoder_note(backbone: BackboneConfig) -> str:
+    """What the receiver of a VAE must know if its frozen encoder is a local folder."""
+    parts = (
+        vars(one) for one in (backbone, *vars(backbone).values()) if isinstance(one, BackboneConfig)
+    )
+    return " ".join(
+        f"This VAE also needs the frozen encoder in the folder {keys['model']}, so send that too. "
+        "The environment variable PVVAE_FROZEN_ENCODER names its new place."
+        for keys in parts
+        if "model" in keys and str(keys.get("revision")).startswith("sha256:")
+    )
+
+
 def is_published(folder: Path) -> bool:
     """Whether ``folder`` is an export: a weight file, or has ``config.json`` and is not a run."""
     if is_single_file(folder):

@@ -11,6 +11,7 @@ from safetensors.torch import load_file
 from arch import rae
 from arch.interface import BackboneConfig, FrozenFeatures
 from arch.interop.features import TESTED
+from launchers import cli
 from pvvae import config as codec
 from pvvae.autoencoder import Autoencoder
 from pvvae.data.video.pixels import to_pixels
@@ -94,6 +95,29 @@ def test_an_export_names_its_frozen_weights_and_refuses_others(model, tmp_path):
     rae._frozen.cache_clear()
     with pytest.raises(ConfigError, match="has other weights than revision sha256:"):
         Autoencoder.from_pretrained(out)
+
+
+@torch.no_grad()
+def test_an_export_says_how_to_name_its_encoders_new_place(model, tmp_path, monkeypatch, capsys):
+    own = shutil.copytree(model, tmp_path / "model")
+    config, x, out = config_of(str(own)), clips(1, 3, 5, 32, 32), tmp_path / "sent"
+    vae = PredictiveVAE(config.build())
+    Autoencoder(vae, describe(vae, config)).save_pretrained(tmp_path / "vae")
+    assert cli.main(["export", str(tmp_path / "vae"), str(out), "--format", "standalone"]) == 0
+    for text in (capsys.readouterr().out, (out / "README.md").read_text()):
+        assert str(own) in text and "PVVAE_FROZEN_ENCODER" in text
+    moved = own.rename(tmp_path / "moved")
+    rae._frozen.cache_clear()
+    with pytest.raises(ConfigError, match="PVVAE_FROZEN_ENCODER"):
+        Autoencoder.from_pretrained(out)
+    monkeypatch.setenv("PVVAE_FROZEN_ENCODER", str(moved))
+    assert torch.equal(Autoencoder.from_pretrained(out)(x).sample, vae(x)[0])
+
+
+def test_an_encoder_that_shuffles_its_patches_is_refused(tmp_path):
+    (tmp_path / "config.json").write_text('{"model_type": "vit_mae", "mask_ratio": 0.0}')
+    with pytest.raises(ValueError, match="shuffles its patches"):
+        FrozenFeatures(str(tmp_path))
 
 
 @torch.no_grad()

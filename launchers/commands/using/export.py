@@ -14,6 +14,7 @@ from pvvae.errors import ConfigError, said_of
 from pvvae.files import names_in, raise_if_unwritable, write_atomic
 
 if TYPE_CHECKING:
+    from arch.interface import BackboneConfig
     from launchers.arguments import Commands
     from pvvae.autoencoder import Autoencoder
 
@@ -154,6 +155,14 @@ def check_generator_options(arguments: argparse.Namespace, *, generates: bool) -
         raise ConfigError("--no-average: of a VAE, it needs `pvvae export RUN FILE.safetensors`")
 
 
+def name_frozen_encoder(backbone: "BackboneConfig") -> None:
+    """Say so if an export depends on a folder that it does not contain."""
+    from pvvae.pretrained.vae_folder import frozen_encoder_note
+
+    if note := frozen_encoder_note(backbone):
+        print(note)
+
+
 def _export(arguments: argparse.Namespace) -> int:
     from pvvae.pretrained.denoisers import holds_denoiser
     from pvvae.pretrained.runs import checkpoint_of
@@ -284,6 +293,7 @@ def _weights(arguments: argparse.Namespace, *, generates: bool) -> int:
     write_atomic(out, lambda partial: save_file(weights, partial, metadata))
     print(f"{out}: {name} of {run} after {found.step} steps")
     if name == "vae":
+        name_frozen_encoder(vae_config(run)[0])
         arguments.then = ("pvvae train CONFIG init={out}",)
     return 0
 
@@ -294,7 +304,8 @@ def _pipeline(arguments: argparse.Namespace) -> int:
 
     a = arguments
     generator = open_as_scored(a.run, vae=a.vae)
-    export_generator(generator, a.out, step=a.step, average=not a.no_average)
+    vae = export_generator(generator, a.out, step=a.step, average=not a.no_average)
+    name_frozen_encoder(vae.backbone)
     print(f"{a.out}: generator of {a.run} with its VAE, for pvvae.diffusers.PVPipeline")
     a.then = ("pvvae sample --run {out}",)
     return 0
@@ -346,6 +357,7 @@ def _pretrained(arguments: argparse.Namespace) -> int:
     measured = vae.config.latents_measured_on
     statistics = f"latents of {measured}" if measured else "no statistics of latents (--latents)"
     print(f"{arguments.out}: VAE of {arguments.run}, {statistics}")
+    name_frozen_encoder(vae.config.backbone)
     arguments.then = ("pvvae reconstruct IN.mp4 OUT.mp4 --run {out}",)
     return 0
 

@@ -8,7 +8,11 @@ from typing import TYPE_CHECKING
 from arch.offline import is_offline
 from arch.ranges import Step
 from launchers.arguments import add_command, number
-from launchers.commands.using.export import add_generator_options, check_generator_options
+from launchers.commands.using.export import (
+    add_generator_options,
+    check_generator_options,
+    name_frozen_encoder,
+)
 from pvvae.errors import ConfigError, shown
 
 if TYPE_CHECKING:
@@ -110,6 +114,7 @@ def _write_vae(arguments: argparse.Namespace, folder: Path) -> tuple[str, str]:
     step = checkpoint_of(run, arguments.step).step
     vae = Autoencoder.from_run(run, latents=arguments.latents, step=step)
     vae.save_pretrained(folder)
+    name_frozen_encoder(vae.config.backbone)
     card = model_card(run, vae.config, repo=arguments.repo, step=step)
     return card, f"{run.name} after {step} steps"
 
@@ -125,6 +130,7 @@ def _write_generator(arguments: argparse.Namespace, folder: Path) -> tuple[str, 
     run = Path(generator.name)
     step = checkpoint_of(run, a.step).step if is_run(run) else a.step
     vae = export_generator(generator, folder, step=step, average=not a.no_average)
+    name_frozen_encoder(vae.backbone)
     card = generator_card(generator, vae, repo=a.repo, step=step)
     return card, a.run.name if step is None else f"{a.run.name} after {step} steps"
 

@@ -6,24 +6,26 @@ diffusers copies only this file. It therefore imports the network from the model
 import importlib
 import importlib.util
 import json
-import shutil
 import sys
-from functools import cache
 from pathlib import Path
+from tempfile import TemporaryDirectory
+from types import ModuleType
 from typing import Any
+
+from diffusers import ModelMixin
 
 ENTRY, CODE = "modeling_pvvae", "code"
 AUTO_MAP = {"AutoModel": f"{ENTRY}.AutoencoderPV"}
 HUB_OPTIONS = ("revision", "cache_dir", "force_download", "local_files_only", "token")
 
 
-class AutoencoderPV:
+class AutoencoderPV(ModelMixin):  # type: ignore[misc]
     """Stands in for the model's class, which can be imported only once its folder is known."""
 
     @staticmethod
     def from_pretrained(name: str | Path, **options: Any) -> Any:
         """Load the VAE in a folder or a hub repository, with the usual arguments of diffusers."""
-        return _model_class(_folder(name, options)).from_pretrained(name, **options)
+        return _class_in(_source_files(_folder(name, options))).from_pretrained(name, **options)
 
 
 def _folder(name: str | Path, options: dict[str, Any]) -> Path:
@@ -36,35 +38,64 @@ def _folder(name: str | Path, options: dict[str, Any]) -> Path:
     return Path(name, below).absolute()
 
 
-@cache
-def _model_class(folder: Path) -> Any:
-    # The package is named after its content, so exports of different releases do not clash.
-    about = json.loads((folder / CODE / "package.json").read_text(encoding="utf-8"))
-    package = about["name"]
-    if missing := [name for name in about["needs"] if importlib.util.find_spec(name) is None]:
-        raise ImportError(
-            f"{missing[0]} is missing; run `pip install -r {folder}/requirements.txt`"
-        )
-    if package not in sys.modules:
-        spec: Any = importlib.util.spec_from_file_location(package, folder / CODE / "__init__.py")
-        sys.modules[package] = importlib.util.module_from_spec(spec)
-    modules = [importlib.import_module(f"{package}.{name}") for name in about["modules"]]
-    base: Any = modules[0].AutoencoderPV
+def _source_files(folder: Path) -> dict[str, bytes]:
+    """The files that every saved model needs. They stay in memory, as the folder may be deleted."""
+    about = folder / CODE / "package.json"
+    for name in json.loads(about.read_bytes())["needs"]:
+        if importlib.util.find_spec(name) is None:
+            raise ImportError(f"{name} is missing; run `pip install -r {folder}/requirements.txt`")
+    paths = [about, *(folder / CODE).rglob("*.py"), folder / f"{ENTRY}.py"]
+    paths += folder.glob("requirements.txt")
+    return {path.relative_to(folder).as_posix(): path.read_bytes() for path in paths}
 
+
+def _write(files: dict[str, bytes], folder: Path) -> None:
+    for name, content in files.items():
+        if not (path := folder / name).is_file() or path.read_bytes() != content:
+            path.parent.mkdir(parents=True, exist_ok=True)
+            path.write_bytes(content)
+
+
+def _class_in(files: dict[str, bytes]) -> Any:
+    """Import the code once, from a temporary copy, and return the model's class."""
+    # The package is named after its content, so exports of different releases do not clash.
+    about = json.loads(files[f"{CODE}/package.json"])
+    name = about["name"]
+    if name not in sys.modules:
+        copy = TemporaryDirectory(prefix=name)
+        _write(files, Path(copy.name))
+        spec: Any = importlib.util.spec_from_file_location(name, f"{copy.name}/{CODE}/__init__.py")
+        sys.modules[name] = importlib.util.module_from_spec(spec)
+        vars(sys.modules[name])["temporary_copy"] = copy
+    package: Any = sys.modules[name]
+    if not hasattr(package, "AutoencoderPV"):
+        modules = [importlib.import_module(f"{name}.{module}") for module in about["modules"]]
+        package.AutoencoderPV = _subclass(modules[0].AutoencoderPV, files)
+    # A pipeline that is given a VAE looks for these two names in the module of its class.
+    alias = sys.modules.setdefault(ENTRY, ModuleType(ENTRY))
+    vars(alias).update(AutoencoderPV=AutoencoderPV, ModelMixin=ModelMixin)
+    return package.AutoencoderPV
+
+
+def _unpickled(files: dict[str, bytes]) -> Any:
+    return object.__new__(_class_in(files))
+
+
+def _subclass(base: Any, files: dict[str, bytes]) -> Any:
     class AutoencoderPV(base):  # type: ignore[misc]
-        """A subclass of pvvae's model that copies its source code into every folder it saves."""
+        """A subclass of pvvae's model that carries its source code into folders and pickles."""
+
+        __module__ = ENTRY  # a saved pipeline loads the file of this name from its VAE's folder
 
         @classmethod
         def _locate(cls, name: str | Path, **options: Any) -> tuple[Path, dict[str, Any]]:
             return _folder(name, options), {}
 
-        def save_pretrained(self, save_directory: str | Path, *args: Any, **options: Any) -> None:
+        def _write_code(self, folder: Path) -> None:
             self.register_to_config(auto_map=AUTO_MAP)
-            super().save_pretrained(save_directory, *args, **options)
-            out = Path(save_directory)
-            if options.get("is_main_process", True) and not out.samefile(folder):
-                shutil.copytree(folder / CODE, out / CODE, dirs_exist_ok=True)
-                for name in (f"{ENTRY}.py", "requirements.txt"):
-                    shutil.copyfile(folder / name, out / name)
+            _write(files, folder)
+
+        def __reduce__(self) -> tuple[Any, ...]:
+            return _unpickled, (files,), self.__getstate__()
 
     return AutoencoderPV

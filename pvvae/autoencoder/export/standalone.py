@@ -19,13 +19,15 @@ from pathlib import Path
 from arch.interface import frozen_in
 from pvvae import __version__
 from pvvae.autoencoder.autoencoder import Autoencoder
-from pvvae.autoencoder.export import modeling_pvvae as entry
 from pvvae.config.reading import read_object
 from pvvae.errors import ConfigError
 from pvvae.files import write_json, write_text
 from pvvae.packages import HOME
+from pvvae.pretrained.vae_folder import frozen_encoder_note
 from pvvae.pretrained.weight_files import CONFIG
 
+ENTRY = Path(__file__).with_name("modeling_pvvae.py")
+"""It is copied without being imported, since exporting needs no diffusers."""
 OURS = ("arch", "pvvae")
 MODEL = "pvvae.diffusers.autoencoder_pv"
 DIFFUSERS = "diffusers>=0.42"
@@ -57,8 +59,9 @@ T must be 1 plus a multiple of {time}, and H and W must be multiples of {space}.
 call `vae.enable_tiling()`. To normalise latents, subtract `vae.config.latents_mean` from each
 channel and divide it by `vae.config.latents_std`.
 
-`trust_remote_code=True` runs `modeling_pvvae.py` and the files in `code`. The methods `from_run`,
-`encode_video` and `decode_video` need pvvae itself.
+`trust_remote_code=True` runs `modeling_pvvae.py` and the files in `code`. A pipeline that
+you save with this VAE needs that argument too. The methods that open runs, videos or latent files
+need pvvae itself.
 """
 
 
@@ -79,7 +82,7 @@ def write_standalone(vae: Autoencoder, folder: Path) -> None:
         )
     package = f"pvvae_{hashlib.sha256(repr(sorted(sources.items())).encode()).hexdigest()[:8]}"
     vae.save_pretrained(folder)
-    code = folder / entry.CODE
+    code = folder / "code"
     if (code / "package.json").is_file():  # the registry would import an earlier export's networks
         shutil.rmtree(code)
     for path, source in {"__init__.py": "", **sources}.items():
@@ -87,17 +90,21 @@ def write_standalone(vae: Autoencoder, folder: Path) -> None:
     write_json(
         code / "package.json", {"name": package, "modules": [*roots], "needs": sorted(needs)}
     )
-    write_text(folder / f"{entry.ENTRY}.py", inspect.getsource(entry))
+    write_text(folder / ENTRY.name, ENTRY.read_text(encoding="utf-8"))
     write_text(
         folder / "requirements.txt", "".join(f"{known[name][0]}\n" for name in sorted(needs))
     )
     time, space = vae.backbone.stride
     height, width = min(vae.config.trained_sizes, default=(4 * space, 4 * space))
     shape = {"frames": vae.config.trained_frames, "height": height, "width": width}
-    write_text(
-        folder / "README.md", README.format(version=__version__, time=time, space=space, **shape)
+    readme = README.format(version=__version__, time=time, space=space, **shape)
+    if note := frozen_encoder_note(vae.config.backbone):
+        readme += f"\n{note}\n"
+    write_text(folder / "README.md", readme)
+    write_json(
+        folder / CONFIG,
+        read_object(folder / CONFIG) | {"auto_map": {"AutoModel": f"{ENTRY.stem}.AutoencoderPV"}},
     )
-    write_json(folder / CONFIG, read_object(folder / CONFIG) | {"auto_map": entry.AUTO_MAP})
 
 
 def _defining_files(vae: Autoencoder) -> dict[str, Path]:
