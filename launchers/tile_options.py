@@ -75,7 +75,13 @@ def chosen_tiling(
         unknown_size,
     )
     from pvvae.data.video.video import iterate_video
-    from pvvae.run.progress import say
+    from pvvae.run import progress
+
+    def say(line: str) -> None:
+        said = vars(arguments).setdefault("said", set())  # the videos of a folder share it
+        if line not in said:
+            said.add(line)
+            progress.say(line)
 
     backbone = vae.backbone
     if vars(arguments).get("windows"):

@@ -12,7 +12,7 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
 from functools import partial
 from pathlib import Path
-from typing import Any, Self
+from typing import TYPE_CHECKING, Any, Self
 
 import numpy as np
 import torch
@@ -39,6 +39,9 @@ from pvvae.model import PredictiveVAE
 from pvvae.pretrained.stored_facts import PredictionFacts
 from pvvae.pretrained.vae_folder import AutoencoderConfig, write_folder
 from pvvae.user_values import check_pixel_range, whole_number
+
+if TYPE_CHECKING:
+    from pvvae.autoencoder.long_video import VideoCoder
 
 TILE_CELLS = 32
 """Latent cells along an edge of a tile. Ours: 512 pixels at stride 16, the paper's largest."""
@@ -239,17 +242,33 @@ class Autoencoder(nn.Module):
         Raises:
             ConfigError: if the video cannot be read, or the statistics are unknown.
         """
-        from pvvae.autoencoder.long_video import VideoCoder
-
-        return VideoCoder(self.vae, self._config, self._video_tiling).encode(
-            video, frames, normalized
-        )
+        return self.video_coder().encode(video, frames, normalized)
 
     def decode_video(self, encoded: EncodedVideo) -> NDArray[np.uint8]:
         """The frames (T, H, W, 3) of :meth:`encode_video`'s result, at the video's own size."""
+        return self.video_coder().decode(encoded)
+
+    def save_latents(self, encoded: EncodedVideo, path: str | Path) -> None:
+        """Write this VAE's result of :meth:`encode_video` to a safetensors file."""
+        from pvvae.autoencoder.latent_file import write_latents
+
+        write_latents(Path(path), encoded, backbone=self.backbone, config=self._config)
+
+    def load_latents(self, path: str | Path) -> EncodedVideo:
+        """Read a latent file, for :meth:`decode_video`.
+
+        Raises:
+            ConfigError: if the file is damaged, or another encoder has made it.
+        """
+        from pvvae.autoencoder.latent_file import read_latents
+
+        return read_latents(Path(path), backbone=self.backbone, config=self._config)
+
+    def video_coder(self) -> "VideoCoder":
+        """The object behind :meth:`encode_video`, which can also decode one clip at a time."""
         from pvvae.autoencoder.long_video import VideoCoder
 
-        return VideoCoder(self.vae, self._config, self._video_tiling).decode(encoded)
+        return VideoCoder(self.vae, self._config, self._video_tiling)
 
     def _video_tiling(self, frame: tuple[int, int]) -> Tiling | None:
         is_chosen = self._tiling is not None or self._keeps_whole

@@ -421,6 +421,8 @@ class VideoCoder:
     vae: PredictiveVAE
     config: AutoencoderConfig
     tiling_for: Callable[[tuple[int, int]], Tiling | None]
+    advance: Callable[[int], object] = int
+    """Is told the number of frames in each clip that has been encoded."""
 
     @torch.no_grad()
     def encode(self, video: Any, frames: int | None, normalized: bool) -> EncodedVideo:
@@ -444,12 +446,17 @@ class VideoCoder:
             tiling = self.tiling_for((x.shape[3], x.shape[4]))
             z = encode_tiles(self.vae.backbone, x.to(next(self.vae.parameters())), tiling).mean
             latents.append((z.float().cpu() - mean) / std)
+            self.advance(len(clip))
         if not latents:
             raise ConfigError("encode_video: the video has no frames")
         return EncodedVideo(torch.cat(latents), shape, fps, normalized)
 
-    @torch.no_grad()
     def decode(self, encoded: EncodedVideo) -> Frames:
+        """Decode the whole video."""
+        return np.concatenate(list(self.decoded_clips(encoded)))
+
+    @torch.no_grad()
+    def decoded_clips(self, encoded: EncodedVideo) -> Iterator[Frames]:
         """Decode each clip, and cut the padding off."""
         z, channels = getattr(encoded, "latents", None), self.config.z_dim
         if z is None or z.ndim != 5 or z.shape[1] != channels:
@@ -459,12 +466,12 @@ class VideoCoder:
             )
         mean, std = self._statistics(encoded.normalized)
         (frames, height, width), cell = encoded.shape, self.config.scale_factor_spatial
-        tiling, clips = self.tiling_for((z.shape[3] * cell, z.shape[4] * cell)), []
+        tiling = self.tiling_for((z.shape[3] * cell, z.shape[4] * cell))
         for one in z.split(1):
             own = (one.cpu() * std + mean).to(next(self.vae.parameters()))
             x = decode_tiles(self.vae.backbone, own, tiling)
-            clips.append(to_uint8(x[..., :height, :width])[0])
-        return np.concatenate(clips)[:frames]
+            yield to_uint8(x[..., :height, :width])[0][:frames]
+            frames = max(frames - x.shape[2], 0)
 
     def _statistics(self, normalized: bool) -> tuple[Tensor, Tensor]:
         mean, std = torch.tensor([self.config.latents_mean, self.config.latents_std])[

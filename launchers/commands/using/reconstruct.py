@@ -1,21 +1,27 @@
-"""``pvvae reconstruct``: a video through a trained VAE."""
+"""``pvvae reconstruct``: videos through a trained VAE, or to a latent file and back."""
 
 import argparse
 import gc
+import math
+import os
 from collections.abc import Iterator
+from contextlib import nullcontext, suppress
+from dataclasses import dataclass, field, replace
 from pathlib import Path
-from typing import TYPE_CHECKING
+from statistics import fmean
+from typing import TYPE_CHECKING, Any
 
 from arch.ranges import Length
 from launchers import memory_budget
-from launchers.arguments import UNTOUCHED, add_command, existing_file, number
+from launchers.arguments import UNTOUCHED, add_command, existing_file, given_flags, number
 from launchers.doctor.findings import in_bytes
 from launchers.outputs import add_overwrite, check_ending, check_output
 from launchers.tile_options import add_tiles, chosen_tiling
-from pvvae.errors import ConfigError, memory_line, shown
+from pvvae.errors import ConfigError, memory_line, said_of, shown
 
 if TYPE_CHECKING:
     from launchers.arguments import Commands
+    from pvvae.autoencoder import Autoencoder
     from pvvae.autoencoder.long_video import Frames, Rebuilder
     from pvvae.data.video.timeline import Timeline
     from pvvae.model import PredictiveVAE
@@ -27,6 +33,9 @@ EXAMPLE = """\
 examples:
   pvvae reconstruct holiday.mp4 rebuilt.mp4 --run runs/vit_base
   pvvae reconstruct holiday.mp4 rebuilt.mp4 --run wan2.1 --memory 4GiB
+  pvvae reconstruct videos rebuilt --run runs/vit_base           a folder, with rebuilt/scores.csv
+  pvvae reconstruct in.mp4 z.safetensors --run runs/vit_base     only encode
+  pvvae reconstruct z.safetensors out.mp4 --run runs/vit_base    only decode
 
 The result has the length, size and frame times of the original, and no sound. PSNR is measured on
 every frame, and grids, flicker and seams are named, before the result is compressed.
@@ -40,6 +49,21 @@ It looks back only as far as its longest training clips, which is better than --
 """
 FRAMES = 17
 """The usual length of a clip (section 4.1)."""
+LATENTS = ".safetensors"
+SCORES = "scores.csv"
+COLUMNS = ("video", "psnr", "worst_frame_psnr", "worst_frame", "ssim", "frames", "notes", "error")
+UNKNOWN_RATE = 25
+"""The frame rate of latents that record none."""
+
+
+@dataclass
+class _Scores:
+    """What is measured while one video is reconstructed."""
+
+    watcher: "ArtefactWatcher"
+    psnrs: list[float] = field(default_factory=list)
+    ssims: list[float] = field(default_factory=list)
+    caveat: str = ""
 
 
 def add(commands: "Commands") -> None:
@@ -54,9 +78,14 @@ def add(commands: "Commands") -> None:
         made="{out}",
         then=("pvvae predict {video} PREDICTED.mp4 --run {run}",),
     )
-    reconstruct.add_argument("video", type=Path, metavar="IN.mp4", help="the video to reconstruct")
     reconstruct.add_argument(
-        "out", type=Path, metavar="OUT.mp4", help="where the result is written"
+        "video", type=Path, metavar="IN", help="a video, a folder of videos, or a latent file"
+    )
+    reconstruct.add_argument(
+        "out",
+        type=Path,
+        metavar="OUT",
+        help="an .mp4 file, a folder, or a .safetensors file for the latents",
     )
     reconstruct.add_argument(
         "--run",
@@ -97,7 +126,14 @@ def add(commands: "Commands") -> None:
 
 
 def _reconstruct(arguments: argparse.Namespace) -> int:
+    arguments.in_folder = arguments.video.is_dir()
+    if arguments.in_folder:
+        return _reconstruct_folder(arguments)
+    if arguments.video.suffix.lower() == LATENTS:
+        return _decode(arguments)
     existing_file(arguments.video, "video")
+    if arguments.out.suffix.lower() == LATENTS:
+        return _encode(arguments)
     check_ending(arguments.out, ".mp4", what="an MP4 video")
     check_output(arguments.out, sources=[arguments.video], overwrite=arguments.overwrite)
     if arguments.html is not None:
@@ -105,12 +141,25 @@ def _reconstruct(arguments: argparse.Namespace) -> int:
         check_output(arguments.html, sources=[arguments.video], overwrite=arguments.overwrite)
 
     from pvvae.data.video.timeline import read_timeline
-    from pvvae.workflows.plan.reconstruction import Cuts, ReconstructionMemory
 
     timeline = read_timeline(arguments.video)  # to the end, so that damage costs no computation
-    frame = _frame_size(arguments.video)
-    vae, facts = _opened(arguments.run)
-    context = timeline.frames
+    scores = _one_video(arguments, timeline, *_opened(arguments.run))
+    print(f"{arguments.out}: {len(scores.psnrs)} frames, PSNR {fmean(scores.psnrs):.2f} dB")
+    if scores.caveat:
+        print(f"note: {scores.caveat}")
+    _report_artefacts(arguments, scores.watcher)
+    if arguments.memory is not None and (peak := memory_budget.held(peak=True)):
+        print(f"peak memory: {in_bytes(peak)}, with a budget of {in_bytes(arguments.memory)}")
+    return 0
+
+
+def _one_video(
+    arguments: argparse.Namespace, timeline: "Timeline", vae: "PredictiveVAE", facts: "WeightFacts"
+) -> _Scores:
+    """Reconstruct ``arguments.video`` into ``arguments.out``."""
+    from pvvae.workflows.plan.reconstruction import Cuts, ReconstructionMemory
+
+    frame, context = _frame_size(arguments.video), timeline.frames
     if facts.trained_frames and not arguments.whole_past:
         vae.backbone.look_back(facts.trained_frames)
         context = min(context, facts.trained_frames)
@@ -120,17 +169,10 @@ def _reconstruct(arguments: argparse.Namespace) -> int:
     tiling = chosen_tiling(arguments, vae, facts.trained_sizes, frame, trial=trial)
     wanted = Cuts(frames=length, tiling=tiling)
     memory = ReconstructionMemory(vae, frame, context=context)
-    psnrs, note, watcher = _within_memory(arguments, memory, wanted, timeline)
+    scores = _within_memory(arguments, memory, wanted, timeline)
     if not timeline.timed:
         print(timeline.untimed(arguments.video))
-    print(f"{arguments.out}: {len(psnrs)} frames, PSNR {sum(psnrs) / len(psnrs):.2f} dB")
-    if note:
-        print(f"note: {note}")
-    del vae, memory
-    _report_artefacts(arguments, watcher)
-    if arguments.memory is not None and (peak := memory_budget.held(peak=True)):
-        print(f"peak memory: {in_bytes(peak)}, with a budget of {in_bytes(arguments.memory)}")
-    return 0
+    return scores
 
 
 def _opened(source: Path) -> "tuple[PredictiveVAE, WeightFacts]":
@@ -168,7 +210,7 @@ def _within_memory(
     memory: "ReconstructionMemory",
     wanted: "Cuts",
     timeline: "Timeline",
-) -> "tuple[list[float], str | None, ArtefactWatcher]":
+) -> _Scores:
     """Reconstruct in chunks and tiles that fit in memory, retrying with smaller ones on OOM."""
     from pvvae.run.progress import say
 
@@ -228,31 +270,34 @@ def _as_options(cuts: "Cuts") -> str:
     return f"--frames {cuts.frames} --tile {size} --overlap {cuts.tiling.overlap}"
 
 
-def _write(
-    arguments: argparse.Namespace, rebuilder: "Rebuilder", timeline: "Timeline"
-) -> "tuple[list[float], str | None, ArtefactWatcher]":
-    """Write the reconstruction; return per-frame PSNRs, any caveat, and the artefact watcher."""
+def _write(arguments: argparse.Namespace, rebuilder: "Rebuilder", timeline: "Timeline") -> _Scores:
+    """Write the reconstruction, and score it before it is compressed."""
     import torch
 
-    from pvvae.autoencoder.long_video import psnr_of_levels
+    from pvvae.autoencoder.long_video import psnr_of_levels, unit
     from pvvae.data.video.video import iterate_video, write_video
-    from pvvae.metrics.pixel_errors import flat_frames, inflation
+    from pvvae.metrics.pixel_errors import flat_frames, frame_ssim, inflation
     from pvvae.run.progress import progress
     from pvvae.workflows.artefacts.watcher import ArtefactWatcher
 
-    psnrs: list[float] = []
     flat: list[bool] = []
     watcher = ArtefactWatcher(**rebuilder.borders(_frame_size(arguments.video))._asdict())
-    with progress("reconstruct", timeline.frames) as bar:
+    scores = _Scores(watcher)
+    with nullcontext() if arguments.in_folder else progress("reconstruct", timeline.frames) as bar:
 
         def frames() -> "Iterator[Frames]":
             for clip, recon in rebuilder.rebuild(iterate_video(arguments.video, squared=False)):
                 watcher.add(clip, recon, new_chunk=True)
                 flat.extend(flat_frames(clip).tolist())
                 for i in range(len(clip)):
-                    psnrs.append(psnr_of_levels(recon[i], clip[i]))
+                    scores.psnrs.append(psnr_of_levels(recon[i], clip[i]))
+                    if arguments.in_folder:
+                        with suppress(ConfigError):  # the frames are smaller than SSIM's window
+                            ssim = frame_ssim(unit(recon[i, None]), unit(clip[i, None]))
+                            scores.ssims.append(ssim.item())
                     yield recon[i].copy()  # a view would keep the chunk alive during the next
-                    bar.update(1)
+                    if bar is not None:
+                        bar.update(1)
                 del clip, recon
                 memory_budget.release_freed_memory()
 
@@ -263,8 +308,8 @@ def _write(
             times=timeline.times,
             aspect=timeline.aspect,
         )
-    inflated = inflation([torch.tensor(psnrs)], [torch.tensor(flat)])
-    return psnrs, inflated.note if inflated else None, watcher
+    inflated = inflation([torch.tensor(scores.psnrs)], [torch.tensor(flat)])
+    return replace(scores, caveat=inflated.note) if inflated else scores
 
 
 def _frame_size(video: Path) -> tuple[int, int]:
@@ -287,3 +332,177 @@ def _report_artefacts(arguments: argparse.Namespace, watcher: "ArtefactWatcher")
         print(f"{arguments.html}: a crop or a plot of each artefact")
     elif found.facts["findings"]:
         print("--html PAGE.html writes a page with a crop or a plot of each artefact")
+
+
+# --- A folder of videos
+
+
+def _reconstruct_folder(arguments: argparse.Namespace) -> int:
+    from pvvae.data.file_names import printable
+    from pvvae.run.progress import progress, say
+
+    targets = _targets(arguments)
+    vae, facts = _opened(arguments.run)
+    rows: list[dict[str, Any]] = []
+    arguments.said, arguments.then = set(), ()
+    arguments.made, arguments.interrupted = f"{{out}}/{SCORES}", "the finished videos are in {out}"
+    try:
+        with progress("videos", len(targets)) as bar:
+            for video, out in targets.items():
+                own = argparse.Namespace(**vars(arguments) | {"video": video, "out": out})
+                name = printable(video.relative_to(arguments.video).as_posix())
+                rows.append({"video": name, **_row(own, vae, facts)})
+                if "error" in rows[-1]:
+                    say(f"left out: {rows[-1]['error']}")
+                bar.update(1)
+    finally:
+        if rows:
+            _write_scores(arguments.out / SCORES, rows)
+    if not (psnrs := [row["psnr"] for row in rows if "psnr" in row]):
+        raise ConfigError(
+            f"{arguments.video}: no video could be reconstructed; {arguments.out / SCORES} says why"
+        )
+    print(
+        f"{arguments.out / SCORES}: {len(psnrs)} of {len(rows)} videos, with a mean PSNR of "
+        f"{fmean(psnrs):.2f} dB and a lowest of {min(psnrs):.2f} dB"
+    )
+    return 0
+
+
+def _targets(arguments: argparse.Namespace) -> dict[Path, Path]:
+    """The folder's videos, each with the file that its reconstruction may be written to."""
+    from pvvae.data.video.video import VIDEO_SUFFIXES
+    from pvvae.workflows.prepare.sources import told, tree_of
+
+    folder, out = arguments.video, arguments.out
+    if arguments.html is not None:
+        raise ConfigError(f"--html: is for one video; for a folder, {SCORES} names the artefacts")
+    if out.is_file() or out.suffix.lower() in (".mp4", LATENTS):
+        raise ConfigError(f"{folder}: is a folder, and {out} is not; name two files or two folders")
+    if out.resolve().is_relative_to(folder.resolve()):
+        raise ConfigError(f"{out}: lies among the videos that are read; name a folder beside them")
+    tree = tree_of(folder, suffixes=VIDEO_SUFFIXES)
+    if tree.passed_over:
+        print(f"{folder}: {told(tree.passed_over)}")
+    if not tree.paths:
+        raise ConfigError(f"{folder}: has no videos; name a folder of video files")
+    sources, videos = {os.path.realpath(path) for path in tree.paths}, dict[Path, Path]()
+    for video in sorted(tree.paths, key=lambda path: (path.suffix != ".mp4", path)):
+        target = out / video.relative_to(folder).with_suffix(".mp4")
+        while target in videos:  # a.mp4 and a.mov
+            target = target.with_name(f"{target.stem}{video.suffix}.mp4")
+        videos[target] = video
+    for target in (out / SCORES, *videos):
+        is_read = os.path.realpath(target) in sources
+        check_output(target, sources=[target] * is_read, overwrite=arguments.overwrite)
+    return {video: target for target, video in videos.items()}
+
+
+def _row(
+    arguments: argparse.Namespace, vae: "PredictiveVAE", facts: "WeightFacts"
+) -> dict[str, Any]:
+    """Reconstruct one video, and return its scores or the reason why it has none."""
+    from pvvae.data.file_names import printable
+    from pvvae.data.video.timeline import read_timeline
+    from pvvae.workflows.artefacts.summary import of_video
+
+    try:
+        scores = _one_video(arguments, read_timeline(arguments.video), vae, facts)
+    except ConfigError as error:
+        if str(error).startswith(("--frames", "--tile", "--overlap", "--windows")):
+            raise  # the option is at fault, and not this video
+        return {"error": printable(str(error))}
+    found = of_video(scores.watcher)
+    notes = [*(found.sentences if found.facts["findings"] else ()), scores.caveat]
+    return {
+        "psnr": round(fmean(scores.psnrs), 3),
+        "worst_frame_psnr": round(min(scores.psnrs), 3),
+        "worst_frame": scores.psnrs.index(min(scores.psnrs)),
+        "ssim": round(fmean(scores.ssims), 4) if scores.ssims else "",
+        "frames": len(scores.psnrs),
+        "notes": " ".join(notes).strip(),
+    }
+
+
+def _write_scores(path: Path, rows: list[dict[str, Any]]) -> None:
+    """Write the rows from the lowest PSNR to the highest, and then those of broken videos."""
+    from pvvae.files import write_text
+    from pvvae.workflows.report.tables.formats import csv_table
+
+    ranked = sorted(rows, key=lambda row: row.get("psnr", math.inf))
+    write_text(path, csv_table([COLUMNS, *([row.get(key) for key in COLUMNS] for row in ranked)]))
+
+
+# --- Latent files
+
+
+def _encode(arguments: argparse.Namespace) -> int:
+    from pvvae.data.video.timeline import read_timeline
+    from pvvae.run.progress import progress
+
+    vae = _autoencoder(arguments)
+    timeline = read_timeline(arguments.video)
+    normalized = any(vae.config.latents_mean) or set(vae.config.latents_std) != {1}
+    with progress("encode", timeline.frames) as bar:
+        coder = replace(vae.video_coder(), advance=bar.update)
+        encoded = coder.encode(arguments.video, arguments.frames, normalized)
+    vae.save_latents(replace(encoded, fps=float(timeline.rate)), arguments.out)
+    kind = "normalised" if normalized else "not normalised, since this VAE has no statistics"
+    print(f"{arguments.out}: latents {tuple(encoded.latents.shape)}, {kind}")
+    if timeline.times is not None:
+        print(f"{arguments.video}: its frame rate varies, and only the mean rate is recorded")
+    arguments.then = ("pvvae reconstruct {out} OUT.mp4 --run {run}",)
+    return 0
+
+
+def _decode(arguments: argparse.Namespace) -> int:
+    from pvvae.data.video.video import write_video
+    from pvvae.run.progress import progress
+
+    existing_file(arguments.video, "latent file")
+    check_ending(arguments.out, ".mp4", what="an MP4 video")
+    if arguments.frames is not None:
+        raise ConfigError("--frames: the latents have the length of their clips; leave it out")
+    vae = _autoencoder(arguments)
+    encoded = vae.load_latents(arguments.video)
+    fps = encoded.fps or UNKNOWN_RATE
+    with progress("decode", encoded.shape[0]) as bar:
+
+        def frames() -> "Iterator[Frames]":
+            for clip in vae.video_coder().decoded_clips(encoded):
+                yield from clip
+                bar.update(len(clip))
+
+        write_video(arguments.out, frames(), fps=fps)
+    print(f"{arguments.out}: {encoded.shape[0]} frames, at {fps:g} frames a second")
+    arguments.then = ()
+    return 0
+
+
+def _autoencoder(arguments: argparse.Namespace) -> "Autoencoder":
+    """Check the options for a latent file, and open the VAE with the tiles that they ask for."""
+    from pvvae import distributed
+    from pvvae.autoencoder import Autoencoder
+    from pvvae.pretrained.vae_folder import WEIGHTS
+    from pvvae.pretrained.vae_source import peer_of
+
+    a = arguments
+    check_output(a.out, sources=[a.video, a.run, a.run / WEIGHTS], overwrite=a.overwrite)
+    if given := given_flags(a, "html", "memory", "whole-past"):
+        raise ConfigError(f"{given[0]}: does not apply to a latent file; leave it out")
+    if a.overlap is not None and a.tile is None:
+        raise ConfigError("--overlap: needs --tile")
+    if peer_of(a.run) is not None:
+        raise ConfigError(
+            f"--run: {a.run} is another project's VAE; store its latents with the stage "
+            "extract_latents, since latent files are for ours"
+        )
+    vae = Autoencoder.from_run(a.run).float().to(distributed.device())
+    with said_of("--windows" if a.windows else "--tile"):
+        if a.windows:
+            vae.enable_windows()
+        elif a.no_tiles:
+            vae.disable_tiling()
+        elif a.tile:
+            vae.enable_tiling(a.tile, a.overlap)
+    return vae
