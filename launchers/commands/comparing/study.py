@@ -1,8 +1,9 @@
 """``pvvae study``: runs a study's file and writes its page."""
 
 import argparse
+import shlex
 import sys
-from contextlib import redirect_stdout
+from contextlib import chdir, redirect_stdout, suppress
 from pathlib import Path
 from typing import TYPE_CHECKING, TextIO
 
@@ -27,12 +28,14 @@ examples:
   pvvae study configs/studies/table4.yaml --slurm slurm.partition=gpu slurm.at_once=8
   pvvae study configs/studies/table4.yaml --seeds 0 1 2 3    a fourth seed, nothing repeated
   pvvae study configs/studies/table4.yaml --report           the page, from what is there
+  pvvae study runs/studies/table4 --report --out paper       the same, from any working folder
   pvvae study configs/studies/data_size.yaml pipeline=runs/vit_base
 
 The file lists stages, factors that change them, seeds, and what is measured. A cell is one
 combination of factors. Runs that cells have in common are run once, or taken from the folders under
 `shares` and `pipelines`. A run that fails is tried again; if it still fails, its cells are marked,
-and the others continue. The page is FOLDER/index.html.
+and the others continue. The page is FOLDER/index.html. Beside it, study.tex has its tables, and
+plots/ has its plots.
 
 The paper's studies take videos=, images=, size=, backbone=, latent=, text=, recipe=, optimizer=,
 fps=, frames=, prepare.X= and keys of stages, as its pipelines do: see `pvvae pipeline --help`. Only
@@ -52,13 +55,16 @@ def add(commands: "Commands") -> None:
         "study",
         help="run an ablation over several seeds and write its report",
         more=EXAMPLE,
-        run=_study,
+        run=_study_from_anywhere,
         interrupted=GOES_ON,
         made="{folder}/index.html",
         then=("pvvae report {folder}",),
     )
     study.add_argument(
-        "file", type=config_named, metavar="FILE", help="the study to run, one of configs/studies"
+        "file",
+        type=config_named,
+        metavar="FILE",
+        help="the study to run, one of configs/studies; with --report, also a study's folder",
     )
     add_overrides(study)
     study.add_argument(
@@ -126,6 +132,62 @@ def add(commands: "Commands") -> None:
     add_overwrite(study)
 
 
+def _study_from_anywhere(arguments: argparse.Namespace) -> int:
+    """Run the command. A report is made in the working folder that the study ran in."""
+    folder = None
+    if arguments.report and (arguments.file / "study.yaml").is_file():
+        arguments.file /= "study.yaml"
+    if arguments.report and arguments.file.is_dir():
+        folder = arguments.file.absolute()
+        arguments.file, stored = _stored_command(arguments.file)
+        arguments.overrides = [*stored, *arguments.overrides]
+    else:
+        try:
+            return _study(arguments)
+        except ConfigError:
+            if not (arguments.report and arguments.file.is_file()):
+                raise
+            arguments.file = arguments.file.resolve()
+            if (home := _working_folder(arguments, None)) in (None, Path.cwd()):
+                raise
+    if folder is not None and (home := _working_folder(arguments, folder)) is None:
+        raise ConfigError(
+            f"{folder}: was moved, or its file {arguments.file} cannot be read; name the study's "
+            f"file and its variables, with folder={shlex.quote(str(folder))}"
+        )
+    arguments.out = arguments.out and arguments.out.absolute()
+    with chdir(str(home)):
+        arguments.file = config_named(str(arguments.file))
+        status = _study(arguments)
+        arguments.folder = arguments.folder.absolute()
+    return status
+
+
+def _stored_command(folder: Path) -> tuple[Path, list[str]]:
+    """The file and the overrides with which the report in a study's folder was written."""
+    from pvvae.config.reading import expected_form, read_object
+
+    if not (record := folder / "study.json").is_file():
+        raise ConfigError(f"{folder}: has no report of a study yet; name the study's file instead")
+    with expected_form(record):
+        _, _, file, *words = shlex.split(read_object(record)["command"])
+    return Path(file), [word for word in words if "=" in word]
+
+
+def _working_folder(arguments: argparse.Namespace, folder: Path | None) -> Path | None:
+    """The place, above the study's folder or file, from which its relative paths lead to runs."""
+    from launchers.studies.request import read
+
+    above = (*folder.parents, *folder.resolve().parents) if folder else arguments.file.parents
+    for home in dict.fromkeys(path.resolve() for path in (Path(), *above)):
+        with suppress(ConfigError, OSError), chdir(home):
+            file = config_named(str(arguments.file))
+            asked = read(file, arguments.overrides, seeds=arguments.seeds, only=arguments.only)
+            if asked.is_begun and (folder is None or asked.folder.samefile(folder)):
+                return home
+    return None
+
+
 def _study(arguments: argparse.Namespace) -> int:
     from launchers.studies.request import read, taken
     from launchers.studies.show import plan_lines
@@ -186,7 +248,7 @@ def _study(arguments: argparse.Namespace) -> int:
     claim_folder(
         out,
         "pvvae study of this folder" if is_own else f"pvvae study of {asked.folder.resolve()}",
-        names=("index.html", "study.json", "study.md", "runs.csv", "plots/*.svg"),
+        names=("index.html", "study.json", "study.md", "study.tex", "runs.csv", "plots/*.svg"),
         overwrite=arguments.overwrite,
         ours=is_own and (out / RUNS).is_dir(),
     )

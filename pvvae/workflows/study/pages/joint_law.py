@@ -28,6 +28,7 @@ from pvvae.workflows.report.tables.formats import (
     code_block,
     csv_table,
     html_table,
+    latex_table,
     markdown_document,
     markdown_escaped,
     markdown_table,
@@ -409,6 +410,8 @@ def write_law_page(
     plain = {"title": study.title, "command": command, "laws": [_plain(law) for law in laws]}
     write_json(folder / "study.json", without_nan(plain) | {"pipelines": advised} | formats.stamp())
     write_text(folder / "runs.csv", laws_csv(laws))
+    tables = (latex_table(grid) for law in laws for grid in law_grids(law))
+    write_text(folder / "study.tex", "\n".join(tables))
     write_text(folder / "study.md", _markdown(study, laws, [*notes, *problems], advised, command))
     train = "".join(f"<pre>{escape(line)}</pre>" for line in advised)
     again = f"<pre>{escape(command)}</pre>" if command else ""

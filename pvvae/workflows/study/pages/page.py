@@ -17,6 +17,7 @@ from pvvae.workflows.report.tables.formats import (
     bullets,
     code_block,
     html_table,
+    latex_table,
     markdown_document,
     markdown_escaped,
     markdown_table,
@@ -209,8 +210,9 @@ def write_study_page(
     """Write the page of a study, finished or not, and return its path.
 
     Beside ``index.html`` are ``study.md`` (the same without plots), ``study.json`` (everything
-    that was computed), ``runs.csv`` and ``plots/*.svg``. The same outcomes, in any order, give the
-    same files, byte for byte; times of runs are in elements of class ``time``.
+    that was computed), ``study.tex`` (the tables), ``runs.csv`` and ``plots/*.svg``. The same
+    outcomes, in any order, give the same files, byte for byte; times of runs are in elements of
+    class ``time``.
 
     Args:
         study: the study, with the seeds that were asked for.
@@ -236,6 +238,7 @@ def write_study_page(
     write_json(folder / "study.json", plain_analysis(analysis) | formats.stamp())
     write_text(folder / "runs.csv", runs_csv(analysis))
     write_text(folder / "study.md", markdown_page(analysis))
+    write_text(folder / "study.tex", _latex(analysis))
     write_text(folder / "index.html", _page(analysis, plots))
     return folder / "index.html"
 
@@ -364,6 +367,17 @@ def _grid(grid: Grid) -> str:
 
 def _listed(sentences: Sequence[str]) -> str:
     return _html(CAPTIONS, sentences=sentences)
+
+
+def _latex(analysis: Analysis) -> str:
+    """The tables of means and of changes, each with the remark that explains its intervals."""
+    title, caveats = analysis.study.title, () if analysis.whole else (analysis.standing,)
+    grids = [replace(means_grid(analysis), title=title, remarks=(REMARKS["means"], *caveats))]
+    grids += [
+        replace(grid, title=f"Changes {grid.head.entries[0].text}", remarks=(REMARKS["changes"],))
+        for grid in changes_grids(analysis)
+    ]
+    return "\n".join(map(latex_table, grids))
 
 
 def markdown_page(analysis: Analysis) -> str:
