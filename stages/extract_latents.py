@@ -115,6 +115,12 @@ class Config(ClipRate, EncodedClips):
             windows=self.windows,
         )
 
+    def preview(self, count: int) -> Iterator[HeldOutClip]:
+        """Up to ``count`` of the training clips as they are encoded, with their crops and flips."""
+        split = _LatentSplit("train", self.train, self)
+        spread = range(0, len(split), -(-len(split) // count))
+        return split.read(spread, workers=0, quarantine=Quarantine(len(split)))
+
 
 class _LatentSplit:
     """The clips of one split, and the folder for their latents."""

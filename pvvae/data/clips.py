@@ -18,7 +18,7 @@ from arch.ranges import Count, Positive, Range, Share, Workers
 from pvvae import distributed, seeding
 from pvvae.config import check_ranges
 from pvvae.data.held_out import HeldOutClips
-from pvvae.data.loader import Batches, ClipReader, StoredBatch
+from pvvae.data.loader import Augmentation, Batches, ClipReader, StoredBatch
 from pvvae.data.random_crops import RandomCrops
 from pvvae.data.schedule import (
     MOST_BUCKETS,
@@ -307,6 +307,14 @@ class TrainingClips:
         """
         stored = Batches(self.schedule, self._reader, self._choose, [micro_batch]).read(step)
         return self._batch(stored, SentClips(stored.clips, distributed.device()))
+
+    def explained(self, step: int, micro_batch: int) -> tuple[StoredBatch, list[Augmentation]]:
+        """The clips of :meth:`batch` in uint8, with the augmentation of each."""
+        stored = Batches(self.schedule, self._reader, self._choose, [micro_batch]).read(step)
+        return stored, [
+            self._reader.augmentation(found.sample, position, stored.draw.bucket)
+            for found, position in zip(stored.found, stored.draw.positions.tolist(), strict=True)
+        ]
 
     def preview(self, count: int) -> Iterator[Tensor]:
         """Batches (B, 3, T, H, W) on the CPU, of ``count`` clips in all, drawn as training draws.

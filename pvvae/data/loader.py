@@ -19,7 +19,7 @@ from dataclasses import dataclass, replace
 from itertools import chain
 from multiprocessing import connection, get_context
 from multiprocessing.context import ForkProcess
-from typing import Generic, TypeVar
+from typing import Generic, NamedTuple, TypeVar
 
 import numpy as np
 from numpy.typing import NDArray
@@ -334,6 +334,18 @@ class FoundClip:
     """Samples that were tried first and could not be used, with the reasons."""
 
 
+class Augmentation(NamedTuple):
+    """The random choices that turn a stored sample into a training clip."""
+
+    begin: float
+    """The place of the first frame among all possible ones, in [0, 1)."""
+    crop: Crop
+    moves: bool
+    """Whether the crop pans and zooms, along a path that ``generator`` draws."""
+    mirrored: bool
+    generator: np.random.Generator
+
+
 class ClipReader:
     """Reads, crops and flips the clip of any position, with the same result in every process."""
 
@@ -402,8 +414,8 @@ class ClipReader:
         folder = self.samples.folder_of(sample)
         yield from self._fitting.draw(bucket, folder, generator, SUBSTITUTES)
 
-    def _clip(self, i: int, position: int, bucket: Bucket, out: Frames) -> None:
-        """Write sample ``i`` to ``out``, with the crop and flip that ``position`` seeds."""
+    def augmentation(self, i: int, position: int, bucket: Bucket) -> Augmentation:
+        """The crop and flip of sample ``i``, which ``position`` seeds."""
         # All numbers are drawn whether they are used or not, so that none depends on another.
         generator = seeding.numpy_generator(self._seed, "clip", position)
         begin, scale, left, top, flip = generator.random(5).tolist()
@@ -420,6 +432,12 @@ class ClipReader:
         mirrored = flip < self._flip
         if mirrored and self._keeps_sides:
             mirrored = not is_sided(index, index.sample(number))
+        return Augmentation(begin, crop, moves, mirrored, generator)
+
+    def _clip(self, i: int, position: int, bucket: Bucket, out: Frames) -> None:
+        """Write sample ``i`` to ``out``, with its augmentation."""
+        begin, crop, moves, mirrored, generator = self.augmentation(i, position, bucket)
+        index, number = self.samples.at(i)
         looked: Looked = crop.shrunk if self._resize == "swscale" else crop.looked
         if self._planar and f".{index.sample(number).extension}" in VIDEO_SUFFIXES:
             from pvvae.data.video.planar import PlanarCrop  # training on arrays never loads it

@@ -1,21 +1,24 @@
-"""``pvvae data inspect``: a page about the contents of shards."""
+"""``pvvae data inspect``: a page about the contents of shards, and what a stage makes of them."""
 
 import argparse
 import shlex
 from dataclasses import replace
 from pathlib import Path
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
-from launchers.arguments import add_command, folder_anywhere
+from launchers.arguments import add_command, add_overrides, folder_anywhere
 from launchers.outputs import add_overwrite, claim_folder
 from launchers.shipped_configs import config_named
 from pvvae.addresses import is_remote
+from pvvae.errors import ConfigError
 
 if TYPE_CHECKING:
     from launchers.arguments import Commands
     from pvvae.data.clips import DataConfig
     from pvvae.data.schedule import MoreData
     from pvvae.data.shards.index import ShardIndex
+    from pvvae.vae.config import VAETrainingConfig
+    from pvvae.workflows.pages.html_shell import Section
     from pvvae.workflows.plan.compute import MicroBatchFlops
     from pvvae.workflows.plan.stage import Stage
     from pvvae.workflows.report.data_set import PricedBucket
@@ -24,10 +27,13 @@ MORE = """\
 examples:
   pvvae data inspect data/lapped_cpu
   pvvae data inspect data/lapped_cpu --config configs/lapped/cpu/vae.yaml    which clips it can use
+  pvvae data inspect runs/vit_base                       what its predictive stage is fed
+  pvvae data inspect runs/vit_base data.min_scale=0.5    what it would be fed
   pvvae data inspect s3://bucket/mine/train
 
 The page shows clips, lengths, sizes, rates, aspects, classes, captions, cuts, black bars, repeated
 frames, what looks the same, and what was left out and why. It is written to OUT/index.html.
+With a run or a config, it opens with the stage's clips: their crops, flips and withheld frames.
 """
 
 
@@ -46,8 +52,9 @@ def add(commands: "Commands") -> None:
         "folder",
         type=folder_anywhere,
         metavar="FOLDER",
-        help="folder of prepared clips, or its URL",
+        help="folder of prepared clips, or its URL; or a stage's run or config",
     )
+    add_overrides(inspect)
     inspect.add_argument(
         "--config",
         type=config_named,
@@ -70,7 +77,8 @@ def _run(arguments: argparse.Namespace) -> int:
 
     from pvvae.workflows.report.data_set import data_facts_of, write_page
 
-    folders = {Path(folder).name: folder for folder in _sides(arguments.folder)}
+    config, shards = _stage_and_shards(arguments)
+    folders = {Path(folder).name: folder for folder in _sides(shards)}
     arguments.sides = shlex.join(
         f"data.{'held_out' if name == 'held_out' else 'train'}={folder}"
         for name, folder in folders.items()
@@ -79,11 +87,15 @@ def _run(arguments: argparse.Namespace) -> int:
     for part in parts:
         for line in (part.captions, *part.flaws):
             print(f"{part.name}: {line}")
-    if arguments.config is None:
+    if config is None:
         print(write_page(parts, arguments.out))
         return 0
-    arguments.then = ("pvvae train {config} {sides}",)
-    data, buckets, balance = _priced(arguments.config)
+    arguments.then = ("pvvae train {config} {sides}",) if arguments.config else ()
+    fed = _fed(config, parts[0].index)
+    if not hasattr(config, "data"):
+        print(write_page(parts, arguments.out, above=fed))
+        return 0
+    data, buckets, balance = _priced(config)
     page = write_page(
         parts,
         arguments.out,
@@ -92,9 +104,53 @@ def _run(arguments: argparse.Namespace) -> int:
         stride=data.frame_stride,
         fps=data.fps,
         folders=_mixed(data, parts[0].index),
+        above=fed,
     )
     print(page)
     return 0
+
+
+def _stage_and_shards(arguments: argparse.Namespace) -> tuple[Any, Path | str]:
+    """The config of the stage that is named, if any, and the shards to inspect."""
+    from pvvae.run.fingerprints import path_in_run
+    from pvvae.run.folder import is_run
+
+    named, path = config_named(str(arguments.folder)), arguments.config
+    run = next(filter(is_run, (named, named / "predictive")), None)
+    if path is None and (run or named.suffix in (".yaml", ".yml")):
+        path = run / "config.yaml" if run else named
+    if path is None:
+        if arguments.overrides:
+            raise ConfigError(f"{arguments.overrides[0]}: needs a stage; name one with --config")
+        return None, arguments.folder
+
+    from pvvae.vae.config import VAETrainingConfig
+    from stages import extract_latents, program
+
+    _, config = program.load(path, arguments.overrides)
+    if not isinstance(config, VAETrainingConfig | extract_latents.Config):
+        raise ConfigError(
+            f"{path}: has no buckets of clips; name a config that trains a VAE or extracts latents"
+        )
+    if arguments.config is not None:
+        return config, arguments.folder
+    train = config.data.train if isinstance(config, VAETrainingConfig) else config.train
+    return config, path_in_run(run, train) if run and not is_remote(train) else train
+
+
+def _fed(config: Any, shown: "ShardIndex") -> "list[Section]":
+    """The section with the clips that the stage takes from the inspected data, if it can."""
+    from pvvae.workflows.report.fed_clips import SHOWN, FedClip, fed_section, training_clips
+
+    try:
+        if hasattr(config, "data"):
+            data = replace(config.data, train=_mixed(config.data, shown)[0][0].train, held_out=None)
+            return [fed_section(list(training_clips(replace(config, data=data))))]
+        read = replace(config, train=shown.where).preview(SHOWN)
+        return [fed_section([FedClip(frames=one.frames, caption=one.key) for one in read])]
+    except ConfigError as error:
+        print(f"the stage's clips cannot be shown: {error}")
+        return []
 
 
 def _sides(folder: Path | str) -> list[Path | str]:
@@ -110,22 +166,13 @@ def _place(folder: Path | str) -> str:
     return str(folder).rstrip("/") if is_remote(folder) else str(Path(folder).resolve())
 
 
-def _priced(path: Path) -> "tuple[DataConfig, list[PricedBucket], str]":
-    """A config's data section, its buckets with their FLOPs, and a sentence on load balance.
-
-    Raises:
-        ConfigError: if the config trains on no clips.
-    """
-    from pvvae.errors import ConfigError
-    from pvvae.vae.config import VAETrainingConfig
+def _priced(config: "VAETrainingConfig") -> "tuple[DataConfig, list[PricedBucket], str]":
+    """A config's data section, its buckets with their FLOPs, and a sentence on load balance."""
     from pvvae.workflows.plan.compute import micro_batch_flops
     from pvvae.workflows.plan.stage import stage_of
     from pvvae.workflows.report.data_set import PricedBucket
-    from stages import decoder_finetune, program
+    from stages import decoder_finetune
 
-    _, config = program.load(path, [])
-    if not isinstance(config, VAETrainingConfig):
-        raise ConfigError(f"{path}: has no buckets of clips; name a config that trains a VAE")
     freeze = isinstance(config, decoder_finetune.Config)
     stage = stage_of(config, freeze_encoder=freeze, processes=config.sequence_parallel)
     flops = [micro_batch_flops(stage, bucket) for bucket in stage.buckets]

@@ -317,6 +317,7 @@ def write_page(
     stride: int = 1,
     fps: float | None = None,
     folders: Sequence[tuple[MoreData, ShardIndex]] = (),
+    above: Sequence[Section] = (),
 ) -> Path:
     """Write OUT/index.html.
 
@@ -328,6 +329,7 @@ def write_page(
         stride: the frame stride at which clips are read.
         fps: the frame rate at which they are read, in place of ``stride``.
         folders: all that the config draws from; the first of ``parts`` alone by default.
+        above: the sections that open the page.
     """
     first = parts[0]
     folders = folders or [(MoreData(train=first.index.where), first.index)]
@@ -358,7 +360,7 @@ def write_page(
         Section(key="rejects", head="Left out", body="".join(map(_rejects, parts))),
     ]
     text = shell(
-        sections,
+        [*above, *sections],
         title="data",
         over="Data",
         heading=first.index.where if len(parts) == 1 else str(first.index.folder.parent),
