@@ -15,7 +15,7 @@ from PIL import Image
 
 from launchers.jobs.command import ConsoleCommand, Give, give_status
 from launchers.pipelines.pipeline import InOrder, Pipeline
-from launchers.tables import generation, reconstruction
+from launchers.tables import generation, own_generator, reconstruction
 from launchers.tables.generation import GenerationTable
 from launchers.tables.plan import PlannedRow, TablePlan
 from launchers.tables.reconstruction import ReconstructionTable
@@ -226,7 +226,7 @@ class TableRequest:
 
     path: Path
     overrides: tuple[str, ...]
-    config: ReconstructionTable | GenerationTable
+    config: ReconstructionTable | GenerationTable | own_generator.GeneratorTable
     plan: TablePlan
 
 
@@ -242,7 +242,7 @@ def read_table(
 
     Args:
         kind: which table.
-        path: its file, or a VAE to score.
+        path: its file, or a model or samples to score.
         overrides: ``key.path=value``.
         processes: the number of processes of each run, except those that measure speed.
         whole: whether to plan as if all VAEs and all training data were here.
@@ -250,7 +250,10 @@ def read_table(
     Raises:
         ConfigError: for anything wrong with the file or with what it names.
     """
-    if kind == "reconstruction" and _names_model(path):
+    if kind == "generation" and _names_model(path):
+        own, plan = own_generator.plan(path, overrides, processes=processes)
+        return TableRequest(path=path, overrides=tuple(overrides), config=own, plan=plan)
+    if _names_model(path):
         data = own_table(path, overrides)
     else:
         data = codec.apply_overrides(codec.read_yaml(path), overrides)
@@ -324,6 +327,7 @@ def write_table(asked: TableRequest) -> Path:
         kind=plan.kind,
         subjects=subjects,
         stand_ins=plan.stand_ins,
+        by_guidance=isinstance(asked.config, own_generator.GeneratorTable),
         printed=_names_model(asked.path),
         paper_rows=asked.config.paper_rows,
         remarks=[f"{row.name}: {row.missing}." for row in plan.rows if row.missing],
@@ -342,7 +346,7 @@ def _latent(row: PlannedRow) -> str:
 
 def _figure(asked: TableRequest) -> list[Section]:
     config, plan = asked.config, asked.plan
-    if config.figure is None:
+    if isinstance(config, own_generator.GeneratorTable) or config.figure is None:
         return []
     if isinstance(config, ReconstructionTable):
         image = draw_reconstructions(plan, config.figure)

@@ -9,7 +9,7 @@ from pvvae.errors import ConfigError
 from pvvae.pretrained.weight_files import model_folder
 from pvvae.run.declarations import interface_of
 from pvvae.run.fingerprints import path_in_run
-from pvvae.run.folder import checkpoint_folders, is_finished, is_run, read_config, run_of
+from pvvae.run.folder import SAMPLED, checkpoint_folders, is_finished, is_run, read_config, run_of
 from pvvae.run.inputs import in_words
 from pvvae.run.interface import VAES, Output
 from pvvae.run.outdated import changes_under
@@ -60,9 +60,9 @@ def scored_vae(source: Path, *, key: str = "vae", quiet: bool = False) -> Path:
     return vae
 
 
-def stored_evaluation(folder: Path) -> dict[str, Any]:
-    """The config with which a pipeline has scored its VAE; empty if it has not."""
-    return next(iter(_holding(_runs_in(folder), "reconstruction_scores").values()), {})
+def stored_evaluation(folder: Path, output: Output = "reconstruction_scores") -> dict[str, Any]:
+    """The config with which a pipeline has made these scores; empty if it has not."""
+    return next(iter(_holding(_runs_in(folder), output).values()), {})
 
 
 def latents_in(folder: Path) -> Path | None:
@@ -95,7 +95,7 @@ def run_for_key(key: str, source: Path, *, of_denoiser: bool) -> Path:
     if key not in ("latte", "samples") and not of_denoiser:
         return scored_vae(source, key="predictor" if key == "predictor" else "vae", quiet=True)
     if not holds_runs(source):
-        return source
+        return source / SAMPLED if key == "samples" and is_run(source / SAMPLED) else source
     runs = _runs_in(source)
     samples = _holding(runs, "samples")
     if key == "samples":

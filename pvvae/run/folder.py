@@ -23,6 +23,8 @@ READ_BY_OTHERS: Mapping[str, tuple[type, str]] = {
     "sampler": (dict, "a mapping"),
 }
 """The keys of a run's config that other code reads too, with the types that they must have."""
+SAMPLED = ".run"
+"""The hidden run that ``pvvae sample`` keeps beside its videos."""
 INHERITED = "inherited.json"
 """In the run folder: facts that came with the weights that the run began with."""
 BEGUN = (

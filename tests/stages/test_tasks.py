@@ -26,6 +26,8 @@ from pvvae.latents import StoredLatents
 from pvvae.model import PredictiveVAE
 from pvvae.pretrained.vae_folder import describe
 from pvvae.run.folder import read_config
+from pvvae.vae import trainer
+from pvvae.workflows.report.fed_clips import training_clips
 from stages import program
 from tests.arch.peers.tiny_diffusers import save_tiny
 from tests.launchers.squares import moving_squares
@@ -71,7 +73,8 @@ def project(tmp_path_factory, shards, group):
             blocks = np.random.default_rng(number).integers(0, 256, (5, 8, 3), np.uint8)
             picture = blocks.repeat(8, axis=0).repeat(8, axis=1)
             frames = [np.roll(picture, i, axis=1) for i in range(17)]
-            write_video(f"{'DIR' if number > 1 else 'TEST'}/{number}.mp4", frames, fps=25)
+            folder = f"DIR/{('even', 'odd')[number % 2]}" if number > 1 else "TEST"
+            write_video(f"{folder}/{number}.mp4", frames, fps=25)
         assert cli.main(PIPELINE) == 0
         yield
 
@@ -142,7 +145,7 @@ def test_every_kept_step_is_scored_beside_other_vaes(capsys):
     for wrong, line in (("step=7", "it has kept 1 of predictive"), ("clips=no", "does not exist")):
         assert cli.main([*words, wrong]) == 2
         assert line in capsys.readouterr().err
-    shutil.copy("DIR/2.mp4", "TEST")
+    shutil.copy("DIR/even/2.mp4", "TEST")
     assert cli.main([*documented("evaluation.md", "clips=TEST"), quick]) == 0
     assert "3 clips" in capsys.readouterr().out
 
@@ -166,6 +169,49 @@ def test_an_export_gives_the_same_pixels_without_pvvae(tmp_path, monkeypatch):
         file.write_text("raise SystemExit('pvvae ran code that came with weights')")
     for model in (Autoencoder, AutoencoderPV):
         assert model.from_pretrained("vae").config.latents_measured_on
+
+
+def test_offloading_by_blocks_is_refused():
+    with pytest.raises(ValueError, match="leaf_level"):
+        AutoencoderPV.from_pretrained(RUNS).enable_group_offload("cpu", num_blocks_per_group=1)
+
+
+def test_guidance_scales_are_ranked_and_scale_1_is_the_pipelines_own_score(capsys):
+    assert cli.main([*documented("evaluation.md", "guidance="), "folder=guided"]) == 0
+    assert "Guidance 4" in capsys.readouterr().out
+    assert "differ" not in Path("guided/table.md").read_text()
+    runs = (RUNS / "evaluate_generation", *sorted(Path("guided").glob("*/scores")))
+    own, *scores = (read_object(run / "results.json") for run in runs)
+    assert [one["protocol"]["sampling"]["sampler"]["guidance"] for one in scores] == [1, 2, 4]
+    assert own["metrics"]["fvd"] == scores[0]["metrics"]["fvd"] != scores[2]["metrics"]["fvd"]
+    assert cli.main(["evaluate", "generation", "box:balls", "guidance=1,2"]) == 2
+    assert "cannot be guided" in capsys.readouterr().err
+
+
+def test_the_evaluations_accept_what_sample_wrote():
+    assert cli.main([*documented("evaluation.md", "--out drawn"), "--num", "2"]) == 0
+    assert cli.main([*documented("evaluation.md", "generation drawn"), "folder=scored"]) == 0
+    assert read_object(Path("scored/scores/results.json"))["counts"]["samples"] == 2
+    assert cli.main(["metrics", "TEST", "drawn", "--size", "32x48", "--json", "drawn.json"]) == 0
+    assert 3 not in read_object(Path("drawn.json"))["counts"].values()  # the sheet is no sample
+    _, config = program.load(RUNS / "evaluate_generation/config.yaml", ["samples=drawn"])
+    assert config.samples == "drawn/.run"
+
+
+def test_the_page_shows_the_clips_and_masks_that_training_gets(monkeypatch):
+    assert cli.main(documented("data.md", "--out fed")) == 0
+    assert cli.main(["data", "inspect", str(RUNS / "latents"), "--out", "encoded"]) == 0
+    assert all("<video" in Path(out, "index.html").read_text() for out in ("fed", "encoded"))
+    seen, draw = [], trainer.draw_micro_batch
+    monkeypatch.setattr(trainer, "draw_micro_batch", lambda *a: seen.append(draw(*a)) or seen[-1])
+    keys = ["run=watched", "steps=4", "data.held_out=null", "data.camera_motion=0.5"]
+    run, config = program.load(RUNS / "predictive/config.yaml", keys)
+    run(config)
+    shutil.rmtree("watched")
+    assert any(fed.dropped for fed in seen)
+    for shown, fed in zip(training_clips(config), seen, strict=True):
+        assert np.array_equal(shown.frames, to_uint8(fed.x)[0])
+        assert shown.withheld[:, 0, 0].tolist() == [i >= 17 - 4 * fed.dropped for i in range(17)]
 
 
 def test_a_video_of_any_size_has_normalised_latents():

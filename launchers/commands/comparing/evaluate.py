@@ -51,8 +51,13 @@ clips side by side with enlarged squares. Peers whose weights are not here are t
 """
 GENERATION = """\
 examples:
+  pvvae evaluate generation runs/vit_base guidance=1,2,4
+  pvvae evaluate generation SAMPLES clips=TEST
   pvvae evaluate generation configs/tables/table1.yaml --dry-run
   pvvae evaluate generation configs/tables/table1.yaml --slurm slurm.partition=gpu
+
+Given a pipeline's folder or another generator, it scores samples at each scale in guidance=. It
+also takes a folder that `pvvae sample` wrote. The real clips are those of training, or clips=.
 
 Table 1: FVD, KVD and Inception Score of samples, speed and memory of Latte's whole training step,
 with the encoder in it and without. Samples are those of a run of stage generate (`samples:`), are
@@ -73,7 +78,7 @@ def add(commands: "Commands") -> None:
     evaluate = add_command(
         commands,
         "evaluate",
-        help="score a VAE on test videos, or write the paper's tables",
+        help="score a VAE or a generator, or write the paper's tables",
         more=EXAMPLE,
         run=lambda _: 0,
         interrupted=GOES_ON,
@@ -95,8 +100,8 @@ def add(commands: "Commands") -> None:
             "config",
             type=config_named,
             metavar="CONFIG",
-            help="the table to make, one of configs/tables"
-            + ", or a pipeline's folder or another VAE to score" * (kind == "reconstruction"),
+            help="the table to make, one of configs/tables, or a pipeline's folder or "
+            + ("another VAE" if kind == "reconstruction" else "another generator, or samples"),
         )
         add_overrides(table)
         table.add_argument(

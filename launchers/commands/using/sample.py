@@ -12,6 +12,7 @@ from launchers.outputs import NOTE, add_overwrite, check_claim
 from pvvae.errors import ConfigError
 from pvvae.files import can_write, write_text
 from pvvae.run.fingerprints import NAMED, digest_of, recorded
+from pvvae.run.folder import SAMPLED
 
 if TYPE_CHECKING:
     from launchers.arguments import Commands
@@ -35,7 +36,7 @@ image, cropped and scaled to its size. A folder gives one sample for each file, 
 """
 
 
-WORK = ".run"
+WORK = SAMPLED
 """The run folder beside the samples, used for resuming. Hidden, as it is not a stage of a study."""
 
 NUM = 8

@@ -173,9 +173,15 @@ class LearnedClips:
 
 def learned_clips(samples: Path) -> LearnedClips:
     """Follow a run of stage generate back to the clips of its latents."""
+    with suppress(ConfigError, KeyError):  # other programs' samples name no run
+        return clips_learned_by(path_in_run(samples, read_config(samples)["latte"]))
+    return LearnedClips()
+
+
+def clips_learned_by(run: Path) -> LearnedClips:
+    """Follow a denoiser back to the clips of its latents."""
     found = LearnedClips()
-    with suppress(ConfigError, KeyError):  # other programs' samples and exports name fewer runs
-        run = path_in_run(samples, read_config(samples)["latte"])
+    with suppress(ConfigError, KeyError):  # an export names no clips
         facts = generator_facts(run)
         found = LearnedClips(frame_stride=facts.frame_stride, fps=facts.fps)
         training = read_config(run)

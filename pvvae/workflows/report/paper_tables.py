@@ -59,6 +59,7 @@ def write_tables(
     sections: Sequence[Section] = (),
     paper_rows: bool = True,
     printed: bool = False,
+    by_guidance: bool = False,
 ) -> Path:
     """Write ``table.md``, ``table.tex``, ``table.json`` and ``index.html``; return the page's path.
 
@@ -80,6 +81,7 @@ def write_tables(
         sections: further parts of the page, below the table.
         paper_rows: whether the paper's figures are shown.
         printed: whether the scores are also printed.
+        by_guidance: whether the rows are meant to differ in guidance, and so can still be ranked.
 
     Raises:
         ConfigError: for a file that is not there or not of this version's form.
@@ -93,6 +95,8 @@ def write_tables(
         )
         for subject in subjects
     ]
+    for results in (one for row in rows for one in row.found.values() if by_guidance):
+        del results["protocol"]["sampling"]["sampler"]["guidance"]
     made = [*tables(context, rows, paper_rows=paper_rows), *artefact_tables(rows)]
     grids = [upright(table) for table in made]
     if printed:

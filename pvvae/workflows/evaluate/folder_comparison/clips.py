@@ -23,6 +23,7 @@ from pvvae.metrics.per_frame import to_unit
 from pvvae.metrics.pixel_errors import flat_frames, frame_psnr, frame_ssim
 from pvvae.metrics.results import Results, Value
 from pvvae.metrics.score_catalog import ARTEFACTS
+from pvvae.run.folder import SAMPLED
 from pvvae.run.items import ItemRow
 from pvvae.run.progress import progress
 from pvvae.workflows.artefacts.findings import SOURCE
@@ -93,7 +94,9 @@ def open_sets(question: ComparisonSettings) -> ClipSets:
     Raises:
         ConfigError: for a folder, name, clip or number of clips that cannot be measured.
     """
-    real, generated = _open(question.real), _open(question.generated)
+    real, generated = (
+        _open(one, paired=question.paired) for one in (question.real, question.generated)
+    )
     if question.paired:
         _check_pairs(real, generated)
     real, generated = (_drawn(side, question) for side in (real, generated))
@@ -107,7 +110,9 @@ def open_sets(question: ComparisonSettings) -> ClipSets:
     return ClipSets(real=real, generated=generated, shape=_check_shapes(question, real, generated))
 
 
-def _open(folder: Path) -> ClipSet:
+def _open(folder: Path, *, paired: bool) -> ClipSet:
+    if not paired and (folder / SAMPLED / "clips").is_dir():
+        folder = folder / SAMPLED / "clips"  # the samples before compression, without their sheet
     kind, sources = find_clip_files(folder)
     clips: dict[str, Source] = {}
     for source in sources:

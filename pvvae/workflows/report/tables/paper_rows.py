@@ -55,12 +55,13 @@ def tables(
     beside = not context.stand_ins and (
         not groups or bool(set(groups) & set(_groups(context.kind)))
     )
+    shows_speed = paper_rows or any(SPEED in subject.found for subject in subjects)
     own = make_table(
         scores,
         [*subjects, *(references(context.kind) if beside and paper_rows else ())],
         title=context.title,
         differences=by_score(scores, named),
-        remarks=(*context.remarks, *_inferred(context.kind), *described(named)),
+        remarks=(*context.remarks, *_inferred(context.kind) * shows_speed, *described(named)),
         references=heading,
     )
     if beside or not paper_rows:
