@@ -33,8 +33,10 @@ from arch.interface import (
 from arch.latents import INITIAL_LOGVAR
 from arch.layers.attention import attention
 from arch.layers.causal_conv import CausalConv3d, CausalUpsampleConv3d, without_first
-from arch.layers.devices import ChannelRMSNorm, Linear, eager_on_cpu, faster_linear
+from arch.layers.devices import eager_on_cpu
+from arch.layers.linear import Linear, faster_linear
 from arch.layers.parameters import fused
+from arch.layers.rms_norm import ChannelRMSNorm
 from arch.layers.streaming import Past, Stream, by_group, check_chunk, part, through
 from arch.ranges import Cells, Channels, Extra
 from arch.registry import register

@@ -7,7 +7,8 @@ from torch import Tensor, nn
 
 from arch import ranges
 from arch.interface import Backbone, BackboneConfig, Posterior, Stride
-from arch.layers.patches import from_patches, principal_components, smooth_noise, to_patches
+from arch.layers.patches import from_patches, to_patches
+from arch.layers.principal_components import principal_components, smooth_noise
 from arch.layers.streaming import Past, Stream, check_chunk
 from arch.ranges import Cells
 from arch.registry import register

@@ -29,7 +29,7 @@ from arch.interface import (
 from arch.latents import INITIAL_LOGVAR, repeat_first
 from arch.layers.attention import Call, explained
 from arch.layers.cell_head import BlendedSquares, CellMixer, join_groups, repeat_first_rows
-from arch.layers.patches import PatchCosines
+from arch.layers.cosines import PatchCosines
 from arch.layers.streaming import Past, Stream, check_chunk
 from arch.layers.token_group import TokenGroup, check_heads
 from arch.layers.trunk import SelfAttention, TransformerStack, TrunkConfig, linear

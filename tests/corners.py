@@ -1,4 +1,4 @@
-"""Pictures whose four corners tell how they were turned and mirrored."""
+"""Pictures that tell how they were turned, mirrored or shifted."""
 
 import numpy as np
 
@@ -17,3 +17,15 @@ def corners_of(frame: np.ndarray) -> list[int]:
     """The mean grey level of each corner (4 x 4 pixels), to the nearest ten."""
     parts = (frame[:4, :4], frame[:4, -4:], frame[-4:, :4], frame[-4:, -4:])
     return [GRAIN * round(float(part.mean()) / GRAIN) for part in parts]
+
+
+def red_spot():
+    """Nine grey frames with a soft red spot at row 32 and column 32."""
+    bump = np.exp(-0.5 * ((np.arange(64) - 32) / 4) ** 2)
+    frame = 128 + np.outer(bump, bump)[..., None] * (110, -50, -30)
+    return np.tile(frame.round().astype(np.uint8), (9, 1, 1, 1))
+
+
+def centre(frames):
+    red = (frames[..., 0].astype(float) - frames[..., 1]).mean(0) ** 2
+    return [red.sum(axis) @ np.arange(64) / red.sum() for axis in (1, 0)]

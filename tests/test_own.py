@@ -5,7 +5,7 @@ from dataclasses import replace
 
 import pytest
 
-from pvvae.training.monitoring.throughput import DEVICES, device_named, usable_memory
+from pvvae.training.monitoring.gpus import DEVICES, device_named, usable_memory
 from pvvae.workflows.plan import FRACTION
 from pvvae.workflows.plan.counting import memory_of
 from pvvae.workflows.plan.plan import Machines, make_plan

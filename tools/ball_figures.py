@@ -17,7 +17,8 @@ import torch
 from numpy.typing import NDArray
 
 from pvvae.autoencoder.long_video import through
-from pvvae.data.shards.index import ShardIndex, read_clip
+from pvvae.data.shards.decoding import read_clip
+from pvvae.data.shards.index import ShardIndex
 from pvvae.data.video.pixels import to_pixels, to_uint8
 from pvvae.data.video.video import Frames
 from pvvae.denoiser.config import fresh_denoiser

@@ -7,7 +7,9 @@ import torch.nn.functional as F
 from torch import Tensor, nn
 
 from arch.lapped.transform import constant
-from arch.layers.devices import Linear, RMSNorm, eager_on_cpu
+from arch.layers.devices import eager_on_cpu
+from arch.layers.linear import Linear
+from arch.layers.rms_norm import RMSNorm
 from arch.layers.streaming import Past, Stream
 from arch.layers.trunk import TransformerStack, TrunkConfig
 

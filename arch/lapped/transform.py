@@ -15,8 +15,10 @@ from einops import rearrange
 from torch import Tensor, nn
 
 from arch.latents import Stride
-from arch.layers.devices import eager_on_cpu, faster_linear
-from arch.layers.patches import merge, principal_components, smooth_noise, to_patches
+from arch.layers.devices import eager_on_cpu
+from arch.layers.linear import faster_linear
+from arch.layers.patches import merge, to_patches
+from arch.layers.principal_components import principal_components, smooth_noise
 
 PATCH = Stride(time=4, space=4)
 PATCH_SIZE = 3 * PATCH.time * PATCH.space**2

@@ -9,7 +9,8 @@ import torch.nn.functional as F
 from torch import Tensor, nn
 
 from arch.latents import repeat_first
-from arch.layers.devices import eager, eager_on_cpu, matmul, on_amd
+from arch.layers.devices import eager, eager_on_cpu
+from arch.layers.linear import matmul, on_amd
 from arch.layers.parameters import normal_
 from arch.layers.streaming import Past, Stream
 

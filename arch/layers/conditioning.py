@@ -16,7 +16,7 @@ from einops import rearrange
 from torch import Tensor, nn
 
 from arch.layers.attention import PrefixMask, attention
-from arch.layers.devices import linear
+from arch.layers.linear import linear
 from arch.layers.parameters import fused, normal_
 
 # --- Sinusoids

@@ -18,7 +18,8 @@ from torch.autograd.function import once_differentiable
 
 from arch.layers.attention import Backend, PrefixMask, attention
 from arch.layers.conditioning import Linear, Modulation, TextAttention, ZeroLinear
-from arch.layers.devices import eager, linear, product
+from arch.layers.devices import eager
+from arch.layers.linear import linear, product
 from arch.layers.parameters import fused
 from arch.layers.trunk import rotate
 

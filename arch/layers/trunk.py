@@ -13,8 +13,9 @@ from torch import Tensor, nn
 from arch import ranges
 from arch.layers.attention import Backend, Interval, IntervalMask, Mask, PrefixMask, attention
 from arch.layers.attention.windows import WindowMask, Windows
-from arch.layers.devices import EPS, Linear, RMSNorm
+from arch.layers.linear import Linear
 from arch.layers.parameters import fused, normal_
+from arch.layers.rms_norm import EPS, RMSNorm
 from arch.layers.streaming import Past, Stream
 from arch.layers.token_group import TokenGroup
 from arch.ranges import Channels, Count, Depth, Range

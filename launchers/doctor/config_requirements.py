@@ -19,7 +19,7 @@ from pvvae.errors import ConfigError
 from pvvae.metrics.weight_catalog import I3D_KINETICS, LPIPS_ALEX, LPIPS_VGG
 from pvvae.pretrained.vae_source import EncodedClips
 from pvvae.run.run import RunConfig
-from pvvae.training.monitoring.throughput import DEVICES, Device
+from pvvae.training.monitoring.gpus import DEVICES, Device
 from pvvae.vae.config import VAETrainingConfig
 from pvvae.workflows.evaluate.stage import EvaluationConfig
 from pvvae.workflows.plan.cost import training_cost

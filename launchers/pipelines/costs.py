@@ -29,7 +29,7 @@ from pvvae.errors import ConfigError, one_line
 from pvvae.files import in_units
 from pvvae.run.declarations import interface_of
 from pvvae.run.interface import NETWORKS
-from pvvae.training.monitoring.throughput import DEVICES, Device
+from pvvae.training.monitoring.gpus import DEVICES, Device
 from pvvae.vae.config import VAETrainingConfig
 from pvvae.workflows.plan import FRACTION
 from pvvae.workflows.plan.cost import Cost, training_cost

@@ -46,7 +46,7 @@ from pvvae.run.folder import checkpoint_folders
 from pvvae.run.inputs import inputs_of
 from pvvae.run.outdated import NEEDLESS_LATER
 from pvvae.run.resume import check_latents_current
-from pvvae.training.monitoring.throughput import DEVICES, usable_memory
+from pvvae.training.monitoring.gpus import DEVICES, usable_memory
 from pvvae.vae.config import VAETrainingConfig
 from pvvae.workflows.evaluate.judges import MOTION
 from pvvae.workflows.plan.loader import TOLERATED

@@ -8,7 +8,7 @@ Begin with ``apply_recipe`` in ``recipe.py``, which turns variables such as ``vi
 
 ``sizes.py`` reads the files in ``configs/sizes``, and ``overfit.py`` handles ``size=overfit``.
 ``latent.py`` handles ``latent=``, ``optimizer.py`` handles ``optimizer=`` and ``recipe=fast``, and
-``clip_keys.py`` keeps the length, frame rate and resolution of clips equal across stages.
+``clip_keys.py`` gives all stages clips of one length, frame rate, resolution and camera motion.
 
 ``own_data.py`` inspects the user's videos, ``prepared.py`` compares them with clips that were
 prepared earlier, and ``balls.py`` handles ``videos=toy:balls``. ``passes.py`` warns if a stage

@@ -7,10 +7,9 @@ from pathlib import Path
 from typing import Any
 
 from launchers import cli
-from launchers.recipe.clip_keys import clip_resolutions, in_words, resolutions
+from launchers.recipe.clip_keys import CLIPS_OF, clip_resolutions, in_words, resolutions
 from launchers.recipe.keys import Stage, keys_for
 from launchers.recipe.own_data import OwnData
-from launchers.recipe.sizes import CLIPS_OF
 from pvvae.config.overrides import dotted
 from pvvae.data.shards.index import PACKED_INDEX
 from pvvae.errors import ConfigError, quoted

@@ -1,4 +1,4 @@
-"""Keeping the length, rate and size of clips equal across stages, whose keys for them differ.
+"""Giving all stages clips of one length, rate, size and camera motion, though their keys differ.
 
 Resolutions that would enlarge the user's videos are dropped.
 """
@@ -290,3 +290,25 @@ def _of_earlier_release(stage: Stage) -> dict[str, Any] | None:
             version = str(read_provenance(run).get(formats.RELEASE_KEY, "0.1.0"))
             return read_config(run) if version.startswith(EARLIER_RELEASES) else None
     return None
+
+
+CAMERA_MOTION = "camera_motion"
+CLIPS_OF = {
+    "data.camera_motion": (),
+    "data.held_out_camera_motion": ("data.held_out",),
+    CAMERA_MOTION: ("clips",),
+    "added_camera_motion": ("clips", "real"),
+}
+"""Each key that moves the camera, and the keys that name the evaluation clips which it moves."""
+
+
+def camera_sets(stage: Stage, share: Any) -> dict[str, Any]:
+    """The overrides that give this share of a stage's video clips a pan and a zoom.
+
+    Evaluation clips that another stage of a study has made are left as they are.
+    """
+    if stage.output == "image_vae":
+        return {}
+    made = {key for key, value in stage.sets.items() if str(value).startswith("$")}
+    keys = [key for key, clips in CLIPS_OF.items() if made.isdisjoint(clips)]
+    return keys_for(stage, dict.fromkeys(keys, share), names=set())

@@ -7,7 +7,9 @@ from typing import Any
 
 from launchers.recipe import balls
 from launchers.recipe.clip_keys import (
+    CAMERA_MOTION,
     RESOLUTION,
+    camera_sets,
     read_resolution,
     with_resolution,
 )
@@ -17,12 +19,7 @@ from launchers.recipe.optimizer import (
     with_cheaper_pixels,
     with_optimizer,
 )
-from launchers.recipe.sizes import (
-    CAMERA_MOTION,
-    Size,
-    SizeFiles,
-    camera_sets,
-)
+from launchers.recipe.sizes import Size, SizeFiles
 from pvvae import config as codec
 from pvvae.config.codec import SHIPPED_CONFIGS, find_config, shipped_name
 from pvvae.config.layers import (

@@ -23,7 +23,7 @@ from pvvae.errors import ConfigError
 from pvvae.files import names_in, write_json, write_text
 from pvvae.formats import NewerFormatError
 from pvvae.run.processes import lock_folder
-from pvvae.training.monitoring.throughput import RESERVED
+from pvvae.training.monitoring.gpus import RESERVED
 from pvvae.workflows.evaluate.timing.speed import processor_name
 from pvvae.workflows.plan import FRACTION
 from pvvae.workflows.plan.cost import training_cost

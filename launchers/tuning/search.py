@@ -29,7 +29,7 @@ from pvvae.engine import LEVELS
 from pvvae.errors import ConfigError, one_line
 from pvvae.files import names_in, write_text
 from pvvae.run.run import HANG_SECONDS
-from pvvae.training.monitoring.throughput import RESERVED
+from pvvae.training.monitoring.gpus import RESERVED
 from pvvae.vae.config import VAETrainingConfig
 from pvvae.workflows.evaluate.timing.speed import processor_name
 from pvvae.workflows.plan.measured import (

@@ -9,7 +9,8 @@ import numpy as np
 from numpy.typing import NDArray
 
 from pvvae import seeding
-from pvvae.data.shards.index import ShardIndex, read_clip
+from pvvae.data.shards.decoding import read_clip
+from pvvae.data.shards.index import ShardIndex
 from pvvae.data.shards.samples import Sample
 from pvvae.data.shards.sizes import fitting, require_size
 from pvvae.data.video.crops import Crop

@@ -27,7 +27,7 @@ from numpy.typing import NDArray
 from pvvae import seeding
 from pvvae.data.mirroring import is_sided
 from pvvae.data.schedule import Bucket, FittingSamples, MicroBatchDraw, Schedule
-from pvvae.data.shards.index import read_clip
+from pvvae.data.shards.decoding import read_clip
 from pvvae.data.video.conversion import Looked, everything
 from pvvae.data.video.crops import Crop, Resize, write_moving
 from pvvae.data.video.video import VIDEO_SUFFIXES, Frames

@@ -45,14 +45,8 @@ from pvvae.run.run import Run
 from pvvae.training.branch import start_branch
 from pvvae.training.loop import run_loop, write_snapshot
 from pvvae.training.monitoring.alerts import Planned
-from pvvae.training.monitoring.throughput import (
-    CountFlops,
-    MicroBatchWork,
-    Wait,
-    Work,
-    peak_flops,
-    say_attention,
-)
+from pvvae.training.monitoring.interval import say_attention
+from pvvae.training.monitoring.throughput import CountFlops, MicroBatchWork, Wait, Work, peak_flops
 
 # --- Captions
 

@@ -24,20 +24,14 @@ from pvvae.run import checkpoints
 from pvvae.run.run import Run
 from pvvae.training.loop import run_loop, write_snapshot
 from pvvae.training.monitoring.alerts import Planned
+from pvvae.training.monitoring.interval import say_attention
 from pvvae.training.monitoring.latent_health import (
     latent_health,
     latent_moments,
     load_moments,
     moments_state,
 )
-from pvvae.training.monitoring.throughput import (
-    CountFlops,
-    MicroBatchWork,
-    Wait,
-    Work,
-    peak_flops,
-    say_attention,
-)
+from pvvae.training.monitoring.throughput import CountFlops, MicroBatchWork, Wait, Work, peak_flops
 from pvvae.vae.config import VAETrainingConfig, build_discriminator, build_vae
 from pvvae.vae.losses import Anchors, discriminator_loss, lecam
 from pvvae.vae.objective import (

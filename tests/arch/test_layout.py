@@ -11,7 +11,7 @@ from torch.utils._python_dispatch import TorchDispatchMode
 from torch.utils._pytree import tree_leaves
 
 from arch.interface import Backbone, BackboneConfig
-from arch.layers.devices import ChannelRMSNorm
+from arch.layers.rms_norm import ChannelRMSNorm
 from tests.arch.contract import awake, clip
 from tests.tiny import backbone_configs
 

@@ -3,7 +3,7 @@
 import pytest
 import torch
 
-from arch.layers.patches import principal_components
+from arch.layers.principal_components import principal_components
 from arch.pca import PCAConfig
 from tests.arch.contract import CONTRACT
 

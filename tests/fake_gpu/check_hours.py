@@ -19,7 +19,7 @@ from launchers.recipe import Stage, apply_recipe
 from launchers.recipe.optimizer import with_cheaper_pixels
 from launchers.recipe.sizes import MOST_GPUS
 from pvvae.config.codec import SHIPPED_CONFIGS
-from pvvae.training.monitoring.throughput import DEVICES, usable_memory
+from pvvae.training.monitoring.gpus import DEVICES, usable_memory
 from pvvae.workflows.plan import FRACTION
 from pvvae.workflows.plan.counting import flops_in, operators_of
 from pvvae.workflows.plan.floors import OF_PEAK, Limits, Operator, kernel_seconds

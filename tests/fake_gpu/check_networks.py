@@ -18,7 +18,7 @@ from pvvae.engine import EngineConfig
 from pvvae.engine.optimizers.muon import MuonConfig
 from pvvae.engine.sharding import Sharding
 from pvvae.engine.update import pending_update
-from pvvae.training.monitoring.throughput import DEVICES, usable_memory
+from pvvae.training.monitoring.gpus import DEVICES, usable_memory
 from pvvae.workflows.plan.plan import Machines
 from pvvae.workflows.plan.stage import stage_of
 from pvvae.workflows.plan.vae_rehearsal import dtype_of

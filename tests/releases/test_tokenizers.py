@@ -8,7 +8,8 @@ import numpy as np
 import pytest
 
 from pvvae.autoencoder import Autoencoder
-from pvvae.data.shards.index import ShardIndex, read_clip
+from pvvae.data.shards.decoding import read_clip
+from pvvae.data.shards.index import ShardIndex
 from pvvae.data.shards.tars import SEAL
 from pvvae.data.video.pixels import to_pixels
 from pvvae.metrics.score_catalog import LABELS

@@ -245,7 +245,7 @@ def _fitted(page: str) -> str:
 
 def _machines(arguments: argparse.Namespace, config: object) -> "Machines":
     fraction = FRACTION if arguments.fraction is None else arguments.fraction
-    from pvvae.training.monitoring.throughput import device_named
+    from pvvae.training.monitoring.gpus import device_named
     from pvvae.workflows.plan.loader import Cpus
     from pvvae.workflows.plan.measured import device_in, measurements
     from pvvae.workflows.plan.plan import Machines

@@ -2,7 +2,8 @@
 
 Begin with ``checks.py``, which declares each ``GpuCheck`` with the tests, benchmarks or
 measurements that it runs. ``runner.py`` runs those in subprocesses, whose entry points are
-``measurements.py`` and ``bench_ratios.py``. ``results.py`` defines the types and stores results.
+``measurements.py`` and ``bench_ratios.py``. ``declarations.py`` defines the types, and
+``results.py`` stores results.
 
 A measurement is a function that yields a ``Figure`` for each number, with its bound. They are in
 ``kernels.py``, ``training.py``, ``inference.py``, ``muon.py``, ``all_reduce.py`` and ``ranks.py``.

@@ -7,8 +7,8 @@ import torch
 import torch.distributed as dist
 
 from launchers.doctor.findings import in_bytes
+from launchers.lab.gpu_checks.declarations import Figure
 from launchers.lab.gpu_checks.process_group import join_group, told_by_group
-from launchers.lab.gpu_checks.results import Figure
 
 SIZES = {"cpu": (2**16, 2**20, 2**24), "cuda": (2**20, 2**25, 2**30)}
 """Message sizes in bytes. Ours: from latency-bound to larger than a ZeRO bucket."""

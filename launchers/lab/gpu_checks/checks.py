@@ -1,6 +1,6 @@
 """The list of GPU checks: of the device, of training, and of inference."""
 
-from launchers.lab.gpu_checks.results import GpuCheck, Words
+from launchers.lab.gpu_checks.declarations import GpuCheck, Words
 
 # --- Shared commands and bounds
 

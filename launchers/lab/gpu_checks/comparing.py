@@ -8,7 +8,7 @@ import torch
 from torch import Tensor, nn
 
 from arch.interface import BackboneConfig, DenoiserConfig
-from launchers.lab.gpu_checks.results import Figure
+from launchers.lab.gpu_checks.declarations import Figure
 from pvvae import config as codec
 from pvvae import distributed
 from pvvae.config.codec import SHIPPED_CONFIGS

@@ -22,7 +22,7 @@ from launchers.lab.gpu_checks.comparing import (
     shipped_denoiser,
     within_rounding,
 )
-from launchers.lab.gpu_checks.results import Figure, NotPossibleError
+from launchers.lab.gpu_checks.declarations import Figure, NotPossibleError
 from pvvae import distributed
 from pvvae.autoencoder.export.graphs import Decode, Graph, Size, stream, whole_clip
 from pvvae.autoencoder.long_video import Frames, Rebuilder

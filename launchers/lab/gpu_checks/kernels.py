@@ -27,7 +27,7 @@ from launchers.lab.gpu_checks.comparing import (
     shipped_denoiser,
     within_rounding,
 )
-from launchers.lab.gpu_checks.results import Figure
+from launchers.lab.gpu_checks.declarations import Figure
 from pvvae import distributed
 from pvvae.engine.segments import channels_first
 from pvvae.metrics.i3d import I3D

@@ -4,7 +4,7 @@ import importlib
 import sys
 from collections.abc import Callable, Iterator, Sequence
 
-from launchers.lab.gpu_checks.results import NOT_POSSIBLE, Figure, NotPossibleError
+from launchers.lab.gpu_checks.declarations import NOT_POSSIBLE, Figure, NotPossibleError
 from launchers.lab.gpu_checks.runner import CHECKS
 from pvvae.run.processes import follow_lifeline
 

@@ -10,8 +10,8 @@ import torch
 from torch import Tensor, nn
 
 from launchers.lab.gpu_checks.comparing import error
+from launchers.lab.gpu_checks.declarations import Figure
 from launchers.lab.gpu_checks.process_group import told_by_group
-from launchers.lab.gpu_checks.results import Figure
 from pvvae import distributed
 from pvvae.engine import Engine, EngineConfig, start, stop
 from pvvae.engine.optimizers.muon import ADAMW_RMS, MuonConfig, orthogonalised

@@ -8,8 +8,8 @@ from statistics import median
 import torch
 import torch.distributed as dist
 
+from launchers.lab.gpu_checks.declarations import Figure
 from launchers.lab.gpu_checks.process_group import join_group, told_by_group
-from launchers.lab.gpu_checks.results import Figure
 
 MOST = 2.0
 """The allowed multiple of the median time. Ours: noise adds tens of percent, a fault far more."""

@@ -12,12 +12,9 @@ from contextlib import suppress
 from pathlib import Path
 
 from launchers.lab.gpu_checks.checks import COMPUTING, TRAINING, USING
+from launchers.lab.gpu_checks.declarations import NOT_POSSIBLE, GpuCheck, State, Words
 from launchers.lab.gpu_checks.results import (
-    NOT_POSSIBLE,
     CheckResult,
-    GpuCheck,
-    State,
-    Words,
     forget_results,
     keep_result,
     machine,

@@ -15,7 +15,7 @@ import torch.nn.functional as F
 from torch import Tensor
 
 from launchers.lab.gpu_checks.comparing import fresh, median_seconds, shipped_backbone
-from launchers.lab.gpu_checks.results import Figure
+from launchers.lab.gpu_checks.declarations import Figure
 from launchers.tuning.group import Group
 from launchers.tuning.search import trials_of
 from launchers.tuning.worker import NO_MEMORY
@@ -30,7 +30,8 @@ from pvvae.errors import ConfigError
 from pvvae.model import PredictiveVAE
 from pvvae.run import checkpoints
 from pvvae.training.loop import write_snapshot
-from pvvae.training.monitoring.throughput import DEVICES, ForwardTime
+from pvvae.training.monitoring.gpus import DEVICES
+from pvvae.training.monitoring.throughput import ForwardTime
 from pvvae.vae.config import VAETrainingConfig
 from pvvae.workflows.evaluate.timing.speed import ceiling, now
 from pvvae.workflows.plan import FRACTION

@@ -2,6 +2,7 @@
 
 Begin with ``Monitor`` in ``monitor.py``, which has the stall watchdog and the profiler.
 ``interval.py`` averages steps, detects loss spikes and formats the progress line. ``throughput.py``
-measures speed and memory, and lists the known GPUs. ``latent_health.py`` tracks the latents'
-statistics. ``alerts.py`` reports slow data loading, slow steps and networks that stop learning.
+measures speed and memory, and ``gpus.py`` lists the known GPUs. ``latent_health.py`` tracks the
+latents' statistics. ``alerts.py`` reports slow data loading, slow steps and networks that stop
+learning.
 """

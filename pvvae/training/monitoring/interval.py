@@ -12,10 +12,13 @@ from typing import Any, cast
 import torch
 from torch import Tensor
 
+from arch.interface import Network
 from pvvae import distributed
 from pvvae.config.reading import expected_form, read_object
+from pvvae.errors import ConfigError
 from pvvae.files import raise_if_unwritable, write_json
 from pvvae.run.checkpoints import Write
+from pvvae.run.progress import say
 from pvvae.training.monitoring.throughput import Wait, Work, pace
 
 # --- The time of each rank
@@ -346,3 +349,17 @@ class LogInterval:
         names = sorted({name for names in found for name in names})
         spikes: dict[str, float | str] = {"spikes": sum(map(bool, found))}
         return spikes | {"spiked": " ".join(names)} if names else spikes
+
+
+def say_attention(network: Network, *, dtype: torch.dtype, key: str = "backbone") -> None:
+    """Print which attention kernel training uses, if the network offers a choice.
+
+    Raises:
+        ConfigError: if the requested kernel cannot run on this device.
+    """
+    try:
+        line = network.attention_used(distributed.device(), dtype)
+    except ValueError as error:
+        raise ConfigError(f"{key}.{error}") from None
+    if line is not None:
+        say(line)

@@ -15,8 +15,9 @@ from pvvae import seeding
 from pvvae.addresses import is_remote
 from pvvae.config.reading import expected_form
 from pvvae.data.held_out import turns
+from pvvae.data.shards.decoding import read_clip, timed_frames
 from pvvae.data.shards.foreign import class_numbers
-from pvvae.data.shards.index import ShardIndex, read_clip, timed_frames
+from pvvae.data.shards.index import ShardIndex
 from pvvae.data.shards.tars import shard_files
 from pvvae.data.tables.reader import TableReader
 from pvvae.data.tables.row import side

@@ -12,7 +12,7 @@ training config (``training_configs.py``), into the ``Plan`` that ``table.py`` p
 - ``encoding_and_sampling.py`` plans latent extraction and generation, ``reconstruction.py`` chooses
   tiles and chunks that fit in memory, and ``network_flops.py`` splits FLOPs by resolution.
 
-The speed and memory of each known GPU are in ``pvvae/training/monitoring/throughput.py``.
+The speed and memory of each known GPU are in ``pvvae/training/monitoring/gpus.py``.
 """
 
 ENCODING = "encoding"

@@ -19,7 +19,8 @@ from pvvae.config.reading import read_object
 from pvvae.errors import ConfigError
 from pvvae.files import write_json
 from pvvae.metrics.weight_catalog import default_cache
-from pvvae.training.monitoring.throughput import DEVICES, peak_flops
+from pvvae.training.monitoring.gpus import DEVICES
+from pvvae.training.monitoring.throughput import peak_flops
 from pvvae.vae.config import VAETrainingConfig
 from pvvae.workflows.plan import FRACTION
 from pvvae.workflows.plan.loader import StoredClips, stored_clips

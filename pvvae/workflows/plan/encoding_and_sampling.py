@@ -11,7 +11,7 @@ from torch import Tensor, nn
 from arch.interface import Backbone, DenoiserConfig, Text, frozen_in
 from pvvae.denoiser.rectified_flow import SamplerConfig
 from pvvae.pretrained.text_encoder import TextConfig, encoder_size
-from pvvae.training.monitoring.throughput import usable_memory
+from pvvae.training.monitoring.gpus import usable_memory
 from pvvae.workflows.plan.counting import memory_of
 from pvvae.workflows.plan.loader import PIXELS_A_SECOND
 from pvvae.workflows.plan.plan import Machines

@@ -9,7 +9,7 @@ import torch
 import torch.nn.functional as F
 from torch import Tensor
 
-from pvvae.training.monitoring.throughput import Device
+from pvvae.training.monitoring.gpus import Device
 
 BANDWIDTH = {
     "H800": 3350e9,

@@ -16,7 +16,7 @@ from pvvae.config.reading import read_object
 from pvvae.errors import ConfigError
 from pvvae.files import write_json
 from pvvae.metrics.weight_catalog import default_cache
-from pvvae.training.monitoring.throughput import DEVICES, Device
+from pvvae.training.monitoring.gpus import DEVICES, Device
 from pvvae.vae.config import VAETrainingConfig
 from pvvae.workflows.plan.training_configs import Training
 from pvvae.workflows.plan.vae_rehearsal import shortens_clips

@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from pvvae.data.idle_processes import enough_sp_groups
 from pvvae.data.schedule import Bucket
 from pvvae.engine import Recomputed
-from pvvae.training.monitoring.throughput import Device, usable_memory
+from pvvae.training.monitoring.gpus import Device, usable_memory
 from pvvae.workflows.plan import ENCODING
 from pvvae.workflows.plan.compute import (
     MicroBatchFlops,

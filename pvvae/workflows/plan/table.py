@@ -7,7 +7,7 @@ from typing import Any
 from pvvae.data.idle_processes import idle_line
 from pvvae.data.schedule import Bucket
 from pvvae.engine import Recomputed
-from pvvae.training.monitoring.throughput import RESERVED
+from pvvae.training.monitoring.gpus import RESERVED
 from pvvae.workflows.plan.floors import OF_PEAK
 from pvvae.workflows.plan.loader import (
     DECODED_A_SECOND,

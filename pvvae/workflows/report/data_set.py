@@ -13,7 +13,8 @@ import numpy as np
 
 from pvvae.addresses import is_remote
 from pvvae.data.schedule import Bucket, MoreData, serving
-from pvvae.data.shards.index import RECORDS, ShardIndex, read_clip
+from pvvae.data.shards.decoding import read_clip
+from pvvae.data.shards.index import RECORDS, ShardIndex
 from pvvae.data.shards.remote import RemoteFolder
 from pvvae.data.shards.sizes import unfit
 from pvvae.data.video.crops import resize_short_side

@@ -14,7 +14,7 @@ from PIL import Image, ImageDraw
 
 from pvvae.data.clips import TrainingClips
 from pvvae.data.loader import Augmentation
-from pvvae.data.shards.index import read_clip
+from pvvae.data.shards.decoding import read_clip
 from pvvae.data.video.crops import resize_short_side
 from pvvae.data.video.video import Frames
 from pvvae.model import cells_to_pixels

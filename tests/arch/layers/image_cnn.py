@@ -9,7 +9,7 @@ from torch import Tensor, nn
 
 from arch.cnn import CNN, Downsample, FrameAttention, ResBlock, Upsample
 from arch.layers.causal_conv import CausalConv3d
-from arch.layers.devices import EPS, ChannelRMSNorm
+from arch.layers.rms_norm import EPS, ChannelRMSNorm
 
 
 class ImageCNN:

@@ -6,7 +6,7 @@ import torch.nn.functional as F
 from torch import Tensor
 from torch.profiler import ProfilerActivity, profile
 
-from arch.layers.devices import LARGE, linear
+from arch.layers.linear import LARGE, linear
 
 ONEDNN = "mkldnn::_linear_pointwise"
 ROWS, IN, OUT = (2, 64), 1024, 1088

@@ -11,10 +11,11 @@ from arch import cnn
 from arch.cnn import Downsample
 from arch.lapped.blocks import ConvBlock
 from arch.lapped.transform import PATCH, deblock
-from arch.layers import causal_conv, devices
+from arch.layers import causal_conv, linear
 from arch.layers.causal_conv import CausalConv3d
-from arch.layers.devices import ChannelRMSNorm, Linear
+from arch.layers.linear import Linear
 from arch.layers.patches import from_patches, to_patches
+from arch.layers.rms_norm import ChannelRMSNorm
 
 
 class Function(nn.Module):
@@ -96,7 +97,7 @@ def test_a_large_kernel_is_unfolded_on_few_positions_only():
 
 @pytest.mark.parametrize("vendor", ["AuthenticAMD", "GenuineIntel"])
 def test_only_amd_processors_multiply_by_onednn(vendor, monkeypatch):
-    monkeypatch.setattr(devices, "processor", lambda: {"vendor_id": vendor})
+    monkeypatch.setattr(linear, "processor", lambda: {"vendor_id": vendor})
     for layer, shape in (
         (Linear(1024, 1024), (128, 1024)),
         (CausalConv3d(256, 256), (1, 256, 5, 4, 4)),

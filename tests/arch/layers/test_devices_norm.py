@@ -2,7 +2,7 @@
 
 import torch
 
-from arch.layers.devices import ChannelRMSNorm
+from arch.layers.rms_norm import ChannelRMSNorm
 
 
 def test_every_position_has_unit_root_mean_square() -> None:

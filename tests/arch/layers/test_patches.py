@@ -5,7 +5,7 @@ import math
 import pytest
 import torch
 
-from arch.layers.patches import (
+from arch.layers.cosines import (
     CORRELATION,
     CORRELATION_IN_TIME,
     CORRELATION_OF_COLOURS,

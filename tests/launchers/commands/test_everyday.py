@@ -21,8 +21,8 @@ from pvvae.data.video.video import probe, read_video, write_video
 from pvvae.errors import ConfigError
 from pvvae.toy.shapes import ball_clips
 from pvvae.workflows.prepare.pack import pack
+from tests.corners import centre, red_spot
 from tests.processes import ROOT
-from tests.pvvae.data.video.test_chroma_position import centre, red_spot
 
 RUN = ("--run", "box:balls")
 

@@ -22,7 +22,7 @@ from launchers.slurm.site import Partition, Site
 from pvvae.errors import ConfigError
 from pvvae.files import write_json
 from pvvae.pretrained import hub_cache
-from pvvae.training.monitoring.throughput import DEVICES
+from pvvae.training.monitoring.gpus import DEVICES
 from pvvae.workflows.plan import cost as cost_module
 from tests.processes import ROOT
 

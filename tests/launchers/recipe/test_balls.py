@@ -7,7 +7,8 @@ import pytest
 
 from launchers import cli
 from pvvae.data.clips import TrainingClips
-from pvvae.data.shards.index import ShardIndex, read_clip
+from pvvae.data.shards.decoding import read_clip
+from pvvae.data.shards.index import ShardIndex
 from pvvae.data.video.pixels import to_uint8
 from pvvae.errors import ConfigError
 from pvvae.toy.tracking import ball_scores

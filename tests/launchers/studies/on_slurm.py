@@ -4,7 +4,7 @@ from launchers.pipelines import costs
 from launchers.pipelines.costs import Place, job_costs
 from launchers.slurm import batches
 from launchers.studies.jobs import StudyGraph
-from pvvae.training.monitoring.throughput import DEVICES
+from pvvae.training.monitoring.gpus import DEVICES
 
 
 def arrays(asked):

@@ -18,7 +18,7 @@ from pvvae import config as codec
 from pvvae.errors import ConfigError
 from pvvae.formats import unstamped
 from pvvae.run.resume import check_same_config
-from pvvae.training.monitoring.throughput import DEVICES
+from pvvae.training.monitoring.gpus import DEVICES
 from stages import program
 from tests.launchers.studies.on_slurm import cluster_estimate
 from tests.launchers.tuning.conftest import CONFIG, SMALL, without_recomputing_is_fastest

@@ -8,7 +8,8 @@ import pytest
 from pvvae.data.clips import DataConfig
 from pvvae.data.held_out import held_out_clips
 from pvvae.data.schedule import Bucket
-from pvvae.data.shards.index import ShardIndex, read_clip
+from pvvae.data.shards.decoding import read_clip
+from pvvae.data.shards.index import ShardIndex
 from pvvae.data.video.video import write_video
 from pvvae.errors import ConfigError
 from pvvae.vae.validation import HeldOutConfig

@@ -57,7 +57,7 @@ def run(arguments: argparse.Namespace) -> dict[str, Any]:
         keep_freed_memory()
 
     from pvvae.engine import start
-    from pvvae.training.monitoring.throughput import DEVICES
+    from pvvae.training.monitoring.gpus import DEVICES
     from pvvae.workflows.plan.plan import Machines, make_plan
     from pvvae.workflows.plan.stage import stage_of
     from pvvae.workflows.plan.trials.real_steps import timed_steps, trainer_of

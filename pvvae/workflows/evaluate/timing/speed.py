@@ -12,7 +12,8 @@ from torch import Tensor
 from torch.nn import functional as F
 
 from arch.interface import Backbone, PeerConfig
-from arch.layers.devices import processor, product
+from arch.layers.devices import processor
+from arch.layers.linear import product
 from arch.ranges import Count, Number
 from pvvae import distributed
 from pvvae.config import check_ranges

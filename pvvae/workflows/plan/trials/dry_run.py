@@ -14,7 +14,7 @@ from pvvae.data.schedule import Bucket, Schedule
 from pvvae.distributed.micro_batches import own_micro_batches, sp_group_and_count
 from pvvae.engine import Engine
 from pvvae.errors import ConfigError
-from pvvae.training.monitoring.throughput import GB
+from pvvae.training.monitoring.gpus import GB
 from pvvae.workflows.plan.counting import flops_of
 from pvvae.workflows.plan.stage import Stage
 from pvvae.workflows.plan.states import FP32

@@ -12,8 +12,9 @@ from launchers.commands.training.configs import runnable_configs
 from launchers.pipelines import annotations
 from launchers.pipelines.pipeline import FOLDER, PipelineFile, read_pipeline
 from launchers.recipe import clip_keys
+from launchers.recipe.clip_keys import CAMERA_MOTION
 from launchers.recipe.recipe import PREPARE, VARIABLES
-from launchers.recipe.sizes import CAMERA_MOTION, SHIPPED
+from launchers.recipe.sizes import SHIPPED
 from pvvae.config import read_yaml
 from pvvae.config.overrides import dotted
 from stages import program

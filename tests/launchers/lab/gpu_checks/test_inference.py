@@ -6,7 +6,7 @@ import pytest
 import torch
 
 from launchers.lab.gpu_checks import inference
-from launchers.lab.gpu_checks.results import NotPossibleError
+from launchers.lab.gpu_checks.declarations import NotPossibleError
 
 
 @pytest.mark.matrix

@@ -8,7 +8,7 @@ import torch
 from torch import Tensor, nn
 
 from launchers.lab.gpu_checks import inference
-from launchers.lab.gpu_checks.results import NotPossibleError
+from launchers.lab.gpu_checks.declarations import NotPossibleError
 from pvvae.autoencoder.export.graphs import Graph
 
 

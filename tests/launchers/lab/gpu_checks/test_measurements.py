@@ -4,8 +4,8 @@ import importlib
 from collections.abc import Iterator
 
 from launchers.lab.gpu_checks import results
+from launchers.lab.gpu_checks.declarations import NOT_POSSIBLE, Figure, NotPossibleError
 from launchers.lab.gpu_checks.measurements import MODULES, main, measurement_named, summary
-from launchers.lab.gpu_checks.results import NOT_POSSIBLE, Figure, NotPossibleError
 
 
 def test_the_last_line_names_what_is_wrong_or_all_or_the_nearest_to_its_bound() -> None:

@@ -1,6 +1,6 @@
 """A figure and its bound."""
 
-from launchers.lab.gpu_checks.results import Figure
+from launchers.lab.gpu_checks.declarations import Figure
 
 
 def test_a_line_says_the_value_and_whether_it_keeps_its_bound() -> None:

@@ -9,7 +9,8 @@ from pathlib import Path
 import psutil
 
 from launchers.lab.gpu_checks import runner as module
-from launchers.lab.gpu_checks.results import NOT_POSSIBLE, GpuCheck, Words, machine, read_results
+from launchers.lab.gpu_checks.declarations import NOT_POSSIBLE, GpuCheck, Words
+from launchers.lab.gpu_checks.results import machine, read_results
 from launchers.lab.gpu_checks.runner import named, programs_here, run_checks
 from tests.processes import ROOT
 

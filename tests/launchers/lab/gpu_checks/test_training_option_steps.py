@@ -1,7 +1,7 @@
 """Steps with an option of the config say that they were taken, then what they cost."""
 
 from launchers.lab.gpu_checks import training
-from launchers.lab.gpu_checks.results import Figure
+from launchers.lab.gpu_checks.declarations import Figure
 
 
 def test_the_first_figure_counts_the_steps(monkeypatch) -> None:

@@ -6,7 +6,8 @@ from pathlib import Path
 import numpy as np
 import pytest
 
-from pvvae.data.shards.index import ShardIndex, read_clip
+from pvvae.data.shards.decoding import read_clip
+from pvvae.data.shards.index import ShardIndex
 from pvvae.data.video.video import write_video
 from pvvae.errors import ConfigError
 from pvvae.workflows.prepare.pack import pack

@@ -11,7 +11,8 @@ from fsspec import AbstractFileSystem
 
 from pvvae import addresses
 from pvvae.data.shards import samples
-from pvvae.data.shards.index import ShardIndex, read_clip
+from pvvae.data.shards.decoding import read_clip
+from pvvae.data.shards.index import ShardIndex
 from pvvae.data.shards.remote import RemoteFolder
 from pvvae.data.shards.tars import Extent
 from pvvae.errors import ConfigError

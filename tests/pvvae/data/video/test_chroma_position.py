@@ -1,22 +1,10 @@
 """Writing a video leaves its colours where they were."""
 
-import numpy as np
 import pytest
 
 from pvvae.data.video.encoders import CONTAINERS
 from pvvae.data.video.video import read_video, write_video
-
-
-def red_spot():
-    """Nine grey frames with a soft red spot at row 32 and column 32."""
-    bump = np.exp(-0.5 * ((np.arange(64) - 32) / 4) ** 2)
-    frame = 128 + np.outer(bump, bump)[..., None] * (110, -50, -30)
-    return np.tile(frame.round().astype(np.uint8), (9, 1, 1, 1))
-
-
-def centre(frames):
-    red = (frames[..., 0].astype(float) - frames[..., 1]).mean(0) ** 2
-    return [red.sum(axis) @ np.arange(64) / red.sum() for axis in (1, 0)]
+from tests.corners import centre, red_spot
 
 
 @pytest.mark.parametrize("ending", CONTAINERS)

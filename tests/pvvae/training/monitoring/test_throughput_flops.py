@@ -6,16 +6,10 @@ from torch import cuda
 
 from arch.vit import ViTConfig
 from pvvae.errors import ConfigError
+from pvvae.training.monitoring.gpus import DEVICES, device_named, usable_memory
+from pvvae.training.monitoring.interval import say_attention
 from pvvae.training.monitoring.monitor import MonitorConfig
-from pvvae.training.monitoring.throughput import (
-    DEVICES,
-    MicroBatchWork,
-    Work,
-    device_named,
-    peak_flops,
-    say_attention,
-    usable_memory,
-)
+from pvvae.training.monitoring.throughput import MicroBatchWork, Work, peak_flops
 from tests.tiny import backbone_configs, discriminator_config
 
 

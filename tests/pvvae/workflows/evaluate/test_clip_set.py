@@ -10,7 +10,8 @@ from PIL import Image
 from pvvae import distributed
 from pvvae.data.held_out import held_out_clips
 from pvvae.data.read_ahead import read_all
-from pvvae.data.shards.index import ShardIndex, read_clip
+from pvvae.data.shards.decoding import read_clip
+from pvvae.data.shards.index import ShardIndex
 from pvvae.errors import ConfigError
 from pvvae.workflows.evaluate import clip_set
 from pvvae.workflows.evaluate.clip_set import EvaluationClips, evaluation_clips, write_manifest

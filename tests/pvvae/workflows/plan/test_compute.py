@@ -7,7 +7,7 @@ import pytest
 
 from pvvae.data.schedule import Bucket, BucketPer, MicroBatchSize, assign_batches
 from pvvae.training.loop import LoopConfig
-from pvvae.training.monitoring.throughput import device_named
+from pvvae.training.monitoring.gpus import device_named
 from pvvae.workflows.plan.compute import (
     MicroBatchFlops,
     micro_batch_flops,

@@ -2,7 +2,7 @@
 
 from dataclasses import replace
 
-from pvvae.training.monitoring.throughput import DEVICES
+from pvvae.training.monitoring.gpus import DEVICES
 from pvvae.workflows.plan.cost import training_cost
 from pvvae.workflows.plan.plan import Machines
 from tests.pvvae.workflows.plan.stages import config_of

@@ -4,7 +4,7 @@ import pytest
 import torch
 
 from pvvae.denoiser.rectified_flow import SamplerConfig
-from pvvae.training.monitoring.throughput import device_named
+from pvvae.training.monitoring.gpus import device_named
 from pvvae.workflows.plan.encoding_and_sampling import (
     ItemPlan,
     Part,

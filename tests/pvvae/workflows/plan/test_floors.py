@@ -6,7 +6,7 @@ from dataclasses import replace
 import pytest
 import torch
 
-from pvvae.training.monitoring.throughput import DEVICES
+from pvvae.training.monitoring.gpus import DEVICES
 from pvvae.workflows.plan.counting import flops_of, operators_of
 from pvvae.workflows.plan.floors import BANDWIDTH, Limits, Operator, kernel_seconds
 from pvvae.workflows.plan.plan import Machines, make_plan

@@ -14,7 +14,7 @@ from torch import Tensor
 from arch.interface import Posterior
 from pvvae.engine import Engine, Recomputed
 from pvvae.model import PredictiveVAE
-from pvvae.training.monitoring.throughput import DEVICES
+from pvvae.training.monitoring.gpus import DEVICES
 from pvvae.vae.losses import kl_divergence
 from pvvae.workflows.plan.compute import Sent
 from pvvae.workflows.plan.counting import memory_of

@@ -4,7 +4,8 @@ import numpy as np
 import pytest
 from PIL import Image
 
-from pvvae.data.shards.index import ShardIndex, read_clip
+from pvvae.data.shards.decoding import read_clip
+from pvvae.data.shards.index import ShardIndex
 from pvvae.data.shards.sizes import require_size
 from pvvae.data.video.video import write_video
 from pvvae.errors import ConfigError

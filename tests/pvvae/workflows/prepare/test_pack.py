@@ -12,7 +12,8 @@ import numpy as np
 import pytest
 from PIL import Image
 
-from pvvae.data.shards.index import ShardIndex, read_clip
+from pvvae.data.shards.decoding import read_clip
+from pvvae.data.shards.index import ShardIndex
 from pvvae.data.video import seeking, video
 from pvvae.data.video.crops import resize_short_side
 from pvvae.data.video.decoding import decoded

@@ -6,7 +6,8 @@ import pytest
 
 from pvvae.data.held_out import held_out_clips
 from pvvae.data.shards import tars
-from pvvae.data.shards.index import ShardIndex, read_clip
+from pvvae.data.shards.decoding import read_clip
+from pvvae.data.shards.index import ShardIndex
 from pvvae.errors import ConfigError
 from pvvae.workflows.lab.scenes import KINDS, SceneSettings, draw_scene, truth_of
 from pvvae.workflows.lab.scenes.shards import SceneSet, write_scenes

@@ -7,7 +7,8 @@ import numpy as np
 import polars
 import pytest
 
-from pvvae.data.shards.index import RECORDS, ShardIndex, read_clip
+from pvvae.data.shards.decoding import read_clip
+from pvvae.data.shards.index import RECORDS, ShardIndex
 from pvvae.data.video.video import write_video
 from pvvae.errors import ConfigError
 from pvvae.workflows.prepare.layouts.find import find_any
