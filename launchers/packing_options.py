@@ -150,6 +150,13 @@ def _add_clip_words(command: "Parser") -> None:
         help="with --store video, write a tenth fewer bytes, which take twice as long to decode",
     )
     command.add_argument(
+        "--no-aligned-chroma",
+        dest="aligned_chroma",
+        action="store_false",
+        default=None,
+        help="with --store video, shift colours by half a pixel, to make an old folder again",
+    )
+    command.add_argument(
         "--min-side",
         type=number(Number),
         metavar="PIXELS",

@@ -28,7 +28,7 @@ from pvvae.metrics.weight_catalog import default_cache
 from pvvae.workflows.prepare.headers import content_key, read_headers
 from pvvae.workflows.prepare.layouts.find import find_any
 from pvvae.workflows.prepare.records import plain_key
-from pvvae.workflows.prepare.settings import PackSettings
+from pvvae.workflows.prepare.settings import ENCODING, PackSettings
 from pvvae.workflows.prepare.sources import Fault, FoundSources, Member, Source
 
 # --- Listing sources
@@ -183,8 +183,9 @@ class PreparedFolder:
     def has_settings(self, settings: PackSettings) -> bool:
         """Whether its clips were made with these settings."""
         asked, stored = asdict(settings), (index["settings"] for index in self.indexes.values())
-        if settings.fast_decode is None:  # the folder decides
-            del asked["fast_decode"]
+        for key in ENCODING:
+            if asked[key] is None:  # the folder decides
+                del asked[key]
         return not any(
             differences({k: one.get(k, asked[k]) for k in asked}, asked) for one in stored
         )

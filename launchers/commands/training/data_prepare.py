@@ -200,6 +200,7 @@ def _run(arguments: argparse.Namespace) -> int:
             drop_cuts=settings.drop_cuts,
             enlarge=settings.enlarge,
             fast_decode=settings.fast_decode,
+            aligned_chroma=settings.aligned_chroma,
             held_out=arguments.held_out,
             held_out_fraction=arguments.held_out_fraction,
             drop_copies=arguments.drop_copies,

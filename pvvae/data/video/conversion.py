@@ -331,14 +331,16 @@ class Conversion:
         return pixels
 
 
-def coded_frame(pixels: NDArray[np.uint8], stream: Any, reformatter: VideoReformatter) -> Any:
+def coded_frame(
+    pixels: NDArray[np.uint8], stream: Any, reformatter: VideoReformatter, *, aligned: bool = True
+) -> Any:
     """Convert RGB (H, W, 3) to an ``av.VideoFrame`` in the pixel format of an output stream.
 
     H.264's chroma lies on the even columns. swscale samples it between two columns, which would
-    move all colours by half a pixel, so that codec's chroma is subsampled here.
+    move all colours by half a pixel, so that codec's chroma is subsampled here if ``aligned``.
     """
     rgb = av.VideoFrame.from_ndarray(np.ascontiguousarray(pixels), format="rgb24")
-    if stream.pix_fmt != "yuv420p" or stream.codec_context.name != "libx264":
+    if not aligned or stream.pix_fmt != "yuv420p" or stream.codec_context.name != "libx264":
         return reformatter.reformat(rgb, format=stream.pix_fmt, interpolation=EXACT, threads=1)
     full = reformatter.reformat(rgb, format="yuv444p", interpolation=EXACT, threads=1)
     luma, *chroma = (plane_values(plane, np.uint8)[:, : full.width] for plane in full.planes)

@@ -31,7 +31,15 @@ from pvvae.workflows.prepare.sources import Source, iterate_source
 class ShotFile:
     """An H.264 file in memory that grows frame by frame; equal frames make equal bytes."""
 
-    def __init__(self, *, fps: float, group: int, quality: int, fast_decode: bool = False) -> None:
+    def __init__(
+        self,
+        *,
+        fps: float,
+        group: int,
+        quality: int,
+        fast_decode: bool = False,
+        aligned: bool = True,
+    ) -> None:
         """Begin a file.
 
         Args:
@@ -39,6 +47,7 @@ class ShotFile:
             group: frames from one key frame to the next; short groups make seeking fast.
             quality: x264's CRF; smaller is better and larger.
             fast_decode: whether to do without arithmetic coding and the deblocking filter.
+            aligned: false shifts the chroma, as the shards of earlier releases have it.
         """
         self._file = io.BytesIO()
         self._container = av.open(self._file, "w", format="mp4")
@@ -52,7 +61,7 @@ class ShotFile:
         self._stream: Any = self._container.add_stream("libx264", rate=rate, options=options)
         self._stream.codec_context.thread_count = 1
         tag_colours(self._stream)
-        self._reformatter = VideoReformatter()
+        self._reformatter, self._aligned = VideoReformatter(), aligned
         self.frames = 0
         self.height = self.width = 0
         """The frame size, rounded down to even numbers as 4:2:0 chroma requires."""
@@ -63,7 +72,8 @@ class ShotFile:
             self.height, self.width = (side // 2 * 2 for side in frame.shape[:2])
             self._stream.height, self._stream.width = self.height, self.width
             self._stream.pix_fmt = "yuv420p"
-        coded = coded_frame(frame[: self.height, : self.width], self._stream, self._reformatter)
+        pixels = frame[: self.height, : self.width]
+        coded = coded_frame(pixels, self._stream, self._reformatter, aligned=self._aligned)
         self._container.mux(self._stream.encode(coded))
         self.frames += 1
 
@@ -356,6 +366,7 @@ def _videos(cutting: Cutting) -> Iterator[Stored]:
                     group=settings.group,
                     quality=settings.quality,
                     fast_decode=bool(settings.fast_decode),
+                    aligned=settings.aligned_chroma is not False,
                 )
             file.add(small)
         kept += 1

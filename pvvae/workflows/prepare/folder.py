@@ -552,16 +552,16 @@ class FolderPacker:
             yield Unit(tuple(shards), tuple(sources), self.settings.plain())
 
 
-def is_fast_to_decode(out: Path) -> bool:
-    """The setting ``fast_decode`` with which a pack was begun; true for a new one."""
+def was_begun_with(out: Path, key: str = "fast_decode") -> bool:
+    """Whether a pack was begun with this setting of its encoding; true for a new one."""
     for side in (out / "train", out / "held_out", out):
         if (index := read_index(side / PACKED_INDEX)) is not None:
-            return bool(index["settings"].get("fast_decode"))
+            return bool(index["settings"].get(key))
         if (begun := side / UNFINISHED / SETTINGS).exists():
             with suppress(ConfigError):  # another call may just have finished the pack
-                return bool(read_object(begun).get("fast_decode"))
+                return bool(read_object(begun).get(key))
         for unit in read_units(side / RECORDS):
-            return bool((unit.settings or {}).get("fast_decode"))
+            return bool((unit.settings or {}).get(key))
     return True
 
 

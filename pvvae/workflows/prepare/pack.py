@@ -16,7 +16,7 @@ from pvvae.workflows.prepare import earlier_packs
 from pvvae.workflows.prepare.cooperation import folder_lock, forget_headers, read_headers_of_all
 from pvvae.workflows.prepare.duplicates import alike
 from pvvae.workflows.prepare.earlier_packs import growth_of
-from pvvae.workflows.prepare.folder import FolderPacker, is_fast_to_decode
+from pvvae.workflows.prepare.folder import FolderPacker, was_begun_with
 from pvvae.workflows.prepare.forecast import Forecast
 from pvvae.workflows.prepare.headers import Header, read_headers
 from pvvae.workflows.prepare.layouts.find import find_any
@@ -63,6 +63,7 @@ def pack(
     drop_cuts: bool = False,
     enlarge: bool = True,
     fast_decode: bool | None = None,
+    aligned_chroma: bool | None = None,
     held_out: Sequence[str] = (),
     held_out_fraction: float | None = 0.0,
     drop_copies: bool = False,
@@ -118,7 +119,9 @@ def pack(
     """
     out = Path(out)
     if fast_decode is None and store == "video":
-        fast_decode = is_fast_to_decode(out)
+        fast_decode = was_begun_with(out, "fast_decode")
+    if aligned_chroma is None and store == "video":
+        aligned_chroma = was_begun_with(out, "aligned_chroma")
     settings = PackSettings(
         frames=frames,
         stride=stride,
@@ -134,6 +137,7 @@ def pack(
         clips_per_shard=clips_per_shard,
         enlarge=enlarge,
         fast_decode=fast_decode if store == "video" else None,
+        aligned_chroma=aligned_chroma if store == "video" else None,
     )
     if check == "headers" and (settings.store != "file" or settings.drop_cuts):
         asked = "--drop-cuts" if settings.store == "file" else f"--store {settings.store}"

@@ -8,8 +8,10 @@ from pvvae.config import check_ranges
 from pvvae.errors import ConfigError
 
 Store = Literal["frames", "file", "video"]
-UNSTATED = {"enlarge": True, "fast_decode": False}
+UNSTATED = {"enlarge": True, "fast_decode": False, "aligned_chroma": False}
 """The values of settings that an index leaves out, because earlier releases lacked them."""
+ENCODING = ("fast_decode", "aligned_chroma")
+"""The settings of re-encoded videos that a folder keeps, unless they are given."""
 SMALLEST = 16
 """Pixels below which a source is of no use even at its own size: one latent of the paper's VAE."""
 
@@ -52,6 +54,9 @@ class PackSettings:
     fast_decode: bool | None = None
     """Whether re-encoded videos use x264's tuning for fast decoding; null is true, except
     in a folder that was begun without it."""
+    aligned_chroma: bool | None = None
+    """Whether re-encoded videos have their chroma where decoders expect it; null is true, except
+    in a folder that was begun without it."""
 
     def __post_init__(self) -> None:
         check_ranges(self)
@@ -65,7 +70,8 @@ class PackSettings:
     def plain(self) -> dict[str, Any]:
         """The settings as stored in an index. Newer ones are omitted at their ``UNSTATED`` values,
         since runs identify their data by the index."""
-        values = asdict(self) | {"fast_decode": self.store == "video" and bool(self.fast_decode)}
+        values = asdict(self)
+        values |= {key: self.store == "video" and bool(values[key]) for key in ENCODING}
         return {k: v for k, v in values.items() if (k, v) not in UNSTATED.items()}
 
     def stored_side(self, side: int) -> int:
