@@ -101,13 +101,14 @@ def names(family: type[Any]) -> tuple[str, ...]:
 
 
 def families() -> frozenset[type[Any]]:
-    """The families that are declared, or have a member."""
-    importlib.import_module("arch.interface")
+    """The families that are declared so far, or have a member; :func:`discover` adds ours."""
     return frozenset((*_packages, *_shipped, *_members))
 
 
 def discover() -> None:
     """Import the shipped members of all families."""
+    for name in _modules_in(__package__):
+        importlib.import_module(f"{__package__}.{name}")
     for family in families():
         _import_members(family)
 
