@@ -13,10 +13,10 @@ import torch
 
 from pvvae import addresses
 from pvvae.run.processes import follow_lifeline
-from tests.processes import ROOT, collect_garbage_seldom, forget_power_loss
-from tests.tiers import Durations, WithoutExtras, unit_of
-from tests.toy_clips import pack_toy_clips
-from tests.web_server import Server
+from tests.support.processes import ROOT, collect_garbage_seldom, forget_power_loss
+from tests.support.tiers import Durations, WithoutExtras, unit_of
+from tests.support.toy_clips import pack_toy_clips
+from tests.support.web_server import Server
 
 DURATIONS = Durations()
 
@@ -65,7 +65,9 @@ def _torchs_own_linear() -> Iterator[None]:
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
-    parser.addoption("--tier", choices=("quick", "slow", "slow-core"), help="see tests/tiers.py")
+    parser.addoption(
+        "--tier", choices=("quick", "slow", "slow-core"), help="see tests/support/tiers.py"
+    )
     parser.addoption("--without-extras", action="store_true", help="skip what needs an extra")
     parser.addoption("--store-durations", action="store_true", help="update tests/durations.json")
 

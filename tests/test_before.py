@@ -17,7 +17,7 @@ from launchers import cli
 from pvvae.autoencoder import Autoencoder
 from pvvae.pretrained.checkpoint_weights import read_network
 from pvvae.pretrained.runs import load_vae, trained_frames
-from tests.processes import ROOT
+from tests.support.processes import ROOT
 
 BEFORE = ROOT / "tests" / "before"
 

@@ -18,7 +18,7 @@ from pvvae.config.codec import SHIPPED_CONFIGS
 from pvvae.pretrained import box as box_module
 from pvvae.workflows.report.tables.paper import ROWS, Kind
 from stages import program
-from tests.small_box import small_box
+from tests.support.small_box import small_box
 
 BACKBONES = ("cnn", "vit")
 STAGES = [

@@ -5,7 +5,7 @@ import shlex
 from pathlib import Path
 
 from launchers import cli
-from tests.processes import ROOT
+from tests.support.processes import ROOT
 
 LINES = (ROOT / "Containerfile").read_text().replace("\\\n", " ").splitlines()
 IGNORED = {line.strip("/") for line in (ROOT / ".gitignore").read_text().splitlines()}

@@ -7,7 +7,7 @@ from importlib import import_module
 
 import pytest
 
-from tests.documented import ROOT
+from tests.support.documented import ROOT
 
 PAGE = (ROOT / "docs/architecture.md").read_text()
 TEXT = PAGE.split("## Equation map")[1]

@@ -19,7 +19,7 @@ from pvvae import config as codec
 from pvvae.errors import ConfigError
 from pvvae.pretrained.box import open_box, shipped_folders
 from stages import program
-from tests.documented import PAGES, ROOT
+from tests.support.documented import PAGES, ROOT
 
 
 def parsers(parser: argparse.ArgumentParser) -> Iterator[argparse.ArgumentParser]:

@@ -6,7 +6,7 @@ from collections import Counter
 from functools import cache
 from pathlib import Path
 
-from tests.processes import ROOT
+from tests.support.processes import ROOT
 
 APART = {
     r"^from tests\.\S*test_\w+ import": "what tests share lies in a file of its own",

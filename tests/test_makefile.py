@@ -4,7 +4,7 @@ import subprocess
 
 import pytest
 
-from tests.processes import ROOT
+from tests.support.processes import ROOT
 
 
 def quickstart(tmp_path, *variables, target="quickstart"):

@@ -10,7 +10,7 @@ from pvvae.data.video.pixels import to_pixels
 from pvvae.pretrained.box import open_box, shipped_folders
 from pvvae.toy.shapes import ball_clips
 from tests.launchers.conftest import toy_vae_run
-from tests.processes import ROOT
+from tests.support.processes import ROOT
 
 BLOCKS = re.findall(r"```python\n(.*?)```", (ROOT / "docs/using.md").read_text(), re.DOTALL)
 BOXES = [open_box(folder) for folder in shipped_folders()]

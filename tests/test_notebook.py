@@ -4,7 +4,7 @@ import json
 
 from PIL import Image
 
-from tests.documented import ROOT
+from tests.support.documented import ROOT
 
 
 def test_the_notebook_ends_in_a_picture_of_the_clip_its_copy_and_its_prediction() -> None:

@@ -4,10 +4,10 @@ import json
 
 from arch.peers.diffusers import ImageVAEConfig
 from pvvae.files import in_units
-from tests.hub_files import client_of, files_in, vae_files
-from tests.processes import run_python
 from tests.pvvae.diffusers.hub import Hub
 from tests.stages.tiny_text import write_encoder
+from tests.support.hub_files import client_of, files_in, vae_files
+from tests.support.processes import run_python
 
 LOAD = """
 import sys

@@ -12,7 +12,7 @@ from pvvae.workflows.plan.plan import Machines, make_plan
 from pvvae.workflows.plan.stage import stage_of
 from pvvae.workflows.plan.states import FP32, states
 from stages import decoder_finetune, program
-from tests.tiny import CONFIGS
+from tests.support.tiny import CONFIGS
 
 GPUS = {
     "8gb": "3070",

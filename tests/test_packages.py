@@ -18,8 +18,8 @@ from pvvae import __version__
 from pvvae.data.video.video import write_video
 from pvvae.run.folder import read_metrics
 from tests.launchers.squares import moving_squares
-from tests.processes import ROOT
-from tests.small_box import small_box
+from tests.support.processes import ROOT
+from tests.support.small_box import small_box
 
 
 @pytest.mark.parametrize("name", ["arch", "pvvae", "stages", "launchers"])

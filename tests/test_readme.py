@@ -1,9 +1,9 @@
 """What README and docs tell people to type runs as it stands, on small data.
 
 A command in a block of the README or of a guide is given to ``pvvae`` word for word, in a folder
-that has what it names (``tests/documented.py``). Those that would need a GPU, a cluster, foreign
-weights or hours run in the dry form below, each with its reason. tests/test_examples.py parses all
-other commands.
+that has what it names (``tests/support/documented.py``). Those that would need a GPU, a cluster,
+foreign weights or hours run in the dry form below, each with its reason. tests/test_examples.py
+parses all other commands.
 """
 
 import os
@@ -25,9 +25,9 @@ from launchers.pipelines.pipeline import read_pipeline
 from pvvae.pretrained.runs import vae_config
 from pvvae.vae.config import VAETrainingConfig
 from stages import program
-from tests.documented import PAGES, ROOT, Typed, commands, make_world
-from tests.processes import run_python
 from tests.pvvae.workflows.report.conftest import write_run
+from tests.support.documented import PAGES, ROOT, Typed, commands, make_world
+from tests.support.processes import run_python
 
 COMMANDS = commands()
 GUIDES = (

@@ -3,7 +3,7 @@
 import re
 
 from pvvae.toy.tracking import ball_scores
-from tests.processes import ROOT
+from tests.support.processes import ROOT
 
 
 def test_the_example_encodes_predicts_and_generates():

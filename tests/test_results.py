@@ -12,8 +12,8 @@ from launchers import cli
 from launchers.studies.request import read
 from pvvae.workflows.study.outcomes import read_outcomes
 from pvvae.workflows.study.runs.gathering import stale_cells, stored_cells
-from tests.processes import ROOT
-from tests.stored_pages import changes
+from tests.support.processes import ROOT
+from tests.support.stored_pages import changes
 
 RESULTS = ROOT / "docs" / "results"
 RECIPE = RESULTS / "latte-recipe"

@@ -3,8 +3,8 @@
 import json
 from types import SimpleNamespace
 
-from tests.processes import ROOT
-from tests.tiers import DURATIONS, Durations, unit_of
+from tests.support.processes import ROOT
+from tests.support.tiers import DURATIONS, Durations, unit_of
 
 SHORT, LONG = "tests/test_tiers.py", "tests/test_house.py"
 

@@ -6,7 +6,7 @@ from typing import Any
 from arch.interface import BackboneConfig
 from arch.vit import ViTConfig
 from pvvae import config as codec
-from tests.tiny import CONFIGS
+from tests.support.tiny import CONFIGS
 
 
 def shipped(path: str) -> ViTConfig:

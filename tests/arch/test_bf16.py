@@ -13,7 +13,7 @@ from launchers.lab.gpu_checks.comparing import shipped_backbone
 from pvvae.model import Pad, PredictiveVAE
 from pvvae.workflows.plan.counting import cast_parameters
 from tests.arch.published_wan import WAN22
-from tests.tiny import denoiser_config, discriminator_config, fragments
+from tests.support.tiny import denoiser_config, discriminator_config, fragments
 
 VIT = shipped_backbone("tiny/vit")
 BACKBONES = {

@@ -18,7 +18,7 @@ from pvvae.model import PredictiveVAE
 from pvvae.pretrained.vae_folder import describe
 from pvvae.training.monitoring.latent_health import latent_health
 from pvvae.vae.predictive_loss import PredictiveLoss
-from tests.tiny import CONFIGS
+from tests.support.tiny import CONFIGS
 
 X = 2 * torch.rand(1, 3, 9, 32, 48, generator=torch.Generator().manual_seed(0)) - 1
 

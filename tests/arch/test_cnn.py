@@ -9,7 +9,7 @@ from torch.utils._pytree import tree_leaves
 from arch.cnn import CNNConfig, Downsample, FrameAttention, ResBlock, Upsample
 from arch.interface import BackboneConfig
 from pvvae import config as codec
-from tests.tiny import CONFIGS
+from tests.support.tiny import CONFIGS
 
 
 def shipped(path: str) -> CNNConfig:

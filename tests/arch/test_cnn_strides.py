@@ -10,7 +10,7 @@ from pvvae import config as codec
 from pvvae.config.codec import with_defaults
 from tests.arch import contract
 from tests.arch.strided_cnn import STRIDES, strided
-from tests.tiny import CONFIGS
+from tests.support.tiny import CONFIGS
 
 
 @pytest.mark.parametrize("stride", STRIDES, ids=str)

@@ -17,7 +17,7 @@ from arch.cnn import CNN, CNNConfig
 from arch.latte import LatteConfig
 from arch.vit import ViT, ViTConfig
 from tests.arch.contract import awake, clip
-from tests.tiny import backbone_configs, denoiser_config, discriminator_config
+from tests.support.tiny import backbone_configs, denoiser_config, discriminator_config
 
 Case = tuple[Callable[..., Any], tuple[Any, ...]]
 """What is compiled, and what it is called with."""

@@ -8,7 +8,7 @@ from arch import registry
 from arch.interface import BackboneConfig
 from pvvae import config as codec
 from tests.arch.contract import CONTRACT
-from tests.tiny import CONFIGS, fragments
+from tests.support.tiny import CONFIGS, fragments
 
 TINY = {path.parent.name: path for path in fragments("backbone")}
 ELSEWHERE = {"wan", "pca", "paired", "rae"}

@@ -3,7 +3,7 @@
 import pytest
 import torch
 
-from tests.tiny import backbone_configs, denoiser_config
+from tests.support.tiny import backbone_configs, denoiser_config
 
 
 @pytest.mark.parametrize("dtype", [torch.bfloat16, torch.float16])

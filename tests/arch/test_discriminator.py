@@ -7,7 +7,7 @@ import torch
 
 from arch.interface import Discriminator, DiscriminatorConfig
 from pvvae import config as codec
-from tests.tiny import CONFIGS, discriminator_config
+from tests.support.tiny import CONFIGS, discriminator_config
 
 NAMES = ("patchgan2d", "patchgan3d")
 

@@ -10,7 +10,7 @@ from arch.interface import Text
 from arch.layers.attention import PrefixMask
 from arch.layers.attention.kernels import KERNELS, TorchKernel
 from arch.layers.conditioning import TextAttention
-from tests.tiny import denoiser_config
+from tests.support.tiny import denoiser_config
 
 CONFIG = replace(denoiser_config(), num_classes=0, width=16, text_width=6)
 TIME = torch.tensor([0.3, 0.6, 0.9])

@@ -13,7 +13,7 @@ from torch.utils._pytree import tree_leaves
 from arch.interface import Backbone, BackboneConfig
 from arch.layers.rms_norm import ChannelRMSNorm
 from tests.arch.contract import awake, clip
-from tests.tiny import backbone_configs
+from tests.support.tiny import backbone_configs
 
 NAMES = [f"{config.name}-{index}" for index, config in enumerate(backbone_configs())]
 CONVOLUTIONS = (torch.ops.aten.convolution.default,)

@@ -21,7 +21,7 @@ from pvvae.pretrained.hub_cache import cached_copy
 from pvvae.pretrained.vae_folder import WEIGHTS, describe
 from pvvae.workflows.lab.demo.clips import real_clip
 from tests.arch.contract import CONTRACT, awake
-from tests.objective_plugins import small_rae, write_small_dino, write_small_jepa
+from tests.support.objective_plugins import small_rae, write_small_dino, write_small_jepa
 
 
 @pytest.fixture(scope="module", params=[write_small_dino, write_small_jepa])

@@ -11,7 +11,7 @@ from arch import registry
 from arch.interface import BackboneConfig
 from tests.arch.contract import CONTRACT
 from tests.arch.plugin_text import PLUGIN
-from tests.processes import ROOT
+from tests.support.processes import ROOT
 
 
 @pytest.fixture

@@ -14,7 +14,7 @@ from arch.wan import WanConfig, _ours
 from pvvae import config as codec
 from tests.arch import contract, published_wan
 from tests.arch.published_wan import TINY, WAN22, theirs
-from tests.tiny import CONFIGS
+from tests.support.tiny import CONFIGS
 
 WAN21 = WanConfig(**TINY, shortcuts=False, patch=1)
 BOTH = pytest.mark.parametrize("config", [WAN22, WAN21], ids=["wan2.2", "wan2.1"])

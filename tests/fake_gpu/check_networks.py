@@ -55,6 +55,15 @@ def test_every_size_takes_a_step(network, run, size, monkeypatch):
     take_a_step(*moved_stage(stage, monkeypatch), dtype_of(config.engine))
 
 
+@pytest.mark.parametrize("backend", ["auto", "sdpa"])
+def test_windows_and_cells_take_a_bf16_step_on_frames_larger_than_a_window(backend, monkeypatch):
+    words = ["backbone=vit_plus", f"backbone.attention_backend={backend}", "objective.drop=sample"]
+    config = read_pipeline(SHIPPED_CONFIGS / "vit/pipeline.yaml", words).commands[1].load()
+    stage = stage_of(config, freeze_encoder=False, processes=1)
+    assert stage.buckets[-1].width > config.backbone.spatial_window
+    take_a_step(moved_stage(stage, monkeypatch)[0], stage.buckets[-1], torch.bfloat16)
+
+
 @pytest.mark.parametrize("size", LADDER)
 @pytest.mark.parametrize("network", ["cnn", "vit"])
 def test_every_stage_of_every_size_fits_its_gpu(network, size):

@@ -10,7 +10,7 @@ from pvvae.config.codec import SHIPPED_CONFIGS
 from pvvae.workflows.plan.stage import stage_of
 from stages import program
 from tests.fake_gpu.device import CUDA, move
-from tests.shipped_training import training_files, training_runs
+from tests.support.shipped_training import training_files, training_runs
 
 SAME_CODE = ("latent_channels", "num_classes", "shortcut_channels")
 

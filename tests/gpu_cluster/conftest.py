@@ -8,7 +8,7 @@ from tests.gpu_cluster.cluster import GPUCluster
 from tests.gpu_cluster.fork_server import fork_servers
 from tests.launchers.conftest import config, packed, videos  # noqa: F401
 from tests.launchers.slurm_cluster import install
-from tests.processes import ROOT
+from tests.support.processes import ROOT
 
 
 @pytest.fixture(scope="session")

@@ -60,9 +60,9 @@ def fork_servers(folder, *, inside=()):
 
 
 def serve(address):
-    from tests import simulated_gpu
     from tests.gpu_cluster.node import Node
-    from tests.processes import collect_garbage_seldom, forget_power_loss
+    from tests.support import simulated_gpu
+    from tests.support.processes import collect_garbage_seldom, forget_power_loss
 
     collect_garbage_seldom()
     node = Node()

@@ -14,7 +14,7 @@ from pathlib import Path
 
 import torch
 
-from tests.simulated_gpu import Machine
+from tests.support.simulated_gpu import Machine
 
 CLUSTER = "SIMULATION_FOLDER"
 """Variable that names the cluster's folder."""

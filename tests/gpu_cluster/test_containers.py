@@ -15,8 +15,8 @@ from pvvae.run.folder import is_finished
 from tests.gpu_cluster.cluster import SIMULATED, Site
 from tests.gpu_cluster.fork_server import fork_servers
 from tests.launchers.slurm_cluster import install
-from tests.processes import ROOT
 from tests.stages.equal_runs import assert_same
+from tests.support.processes import ROOT
 
 pytestmark = [pytest.mark.slurm, pytest.mark.timeout(3600)]
 

@@ -7,7 +7,7 @@ import pytest
 from pvvae.workflows.study.outcomes import read_outcomes
 from tests.gpu_cluster.cluster import Site
 from tests.launchers.studies.waves import write_waves
-from tests.processes import ROOT
+from tests.support.processes import ROOT
 
 pytestmark = [pytest.mark.slurm, pytest.mark.timeout(5400)]
 

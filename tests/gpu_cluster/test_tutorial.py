@@ -10,7 +10,7 @@ import yaml
 
 from pvvae.workflows.prepare.sample_videos import sample_videos
 from tests.gpu_cluster.cluster import SIMULATED, Site
-from tests.processes import ROOT
+from tests.support.processes import ROOT
 
 pytestmark = [pytest.mark.slurm, pytest.mark.timeout(5400)]
 

@@ -23,8 +23,8 @@ from pvvae.workflows.prepare.pack import pack
 from tests.launchers.slurm.fake_slurm import fake  # noqa: F401
 from tests.launchers.slurm_cluster import Cluster, running_cluster
 from tests.launchers.squares import FPS, moving_squares
-from tests.processes import ROOT
-from tests.saved import save_checkpoint
+from tests.support.processes import ROOT
+from tests.support.saved import save_checkpoint
 
 PLUGIN = Path(__file__).with_name("toy.py")
 

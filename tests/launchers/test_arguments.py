@@ -8,7 +8,7 @@ import pytest
 from arch.ranges import Count, Share
 from launchers import cli
 from launchers.arguments import number
-from tests.web_server import Server, url
+from tests.support.web_server import Server, url
 
 
 def options(

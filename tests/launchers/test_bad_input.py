@@ -13,7 +13,7 @@ from pvvae.files import write_text
 from stages import program
 from stages.__main__ import main
 from tests.launchers.squares import FPS, moving_squares
-from tests.processes import ROOT
+from tests.support.processes import ROOT
 
 Told = Callable[..., str]
 

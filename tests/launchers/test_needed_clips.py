@@ -6,7 +6,7 @@ import pytest
 
 from launchers.needed_clips import NeededClips, needed_clips
 from pvvae.errors import ConfigError
-from tests.processes import ROOT
+from tests.support.processes import ROOT
 
 PREDICTIVE = ROOT / "configs/cnn/predictive.yaml"
 

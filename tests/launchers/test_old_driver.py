@@ -17,7 +17,7 @@ from pvvae.accelerator import driver_error_line, old_driver_line
 from pvvae.engine import processes
 from pvvae.errors import ConfigError
 from stages import __main__ as stages
-from tests.processes import ROOT
+from tests.support.processes import ROOT
 
 SAID = "The NVIDIA driver on your system is too old (found version 12020). Please update it."
 LINE = "the NVIDIA driver for CUDA 12.2 is too old for torch with CUDA 13.0; update"

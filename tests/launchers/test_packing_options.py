@@ -10,7 +10,7 @@ from pvvae.errors import ConfigError
 from pvvae.workflows.prepare.headers import Header
 from pvvae.workflows.prepare.settings import PackSettings
 from pvvae.workflows.prepare.sources import Source
-from tests.processes import ROOT
+from tests.support.processes import ROOT
 
 PREDICTIVE = str(ROOT / "configs/cnn/predictive.yaml")
 

@@ -6,7 +6,7 @@ from collections.abc import Callable
 import pytest
 
 from launchers import cli
-from tests.tiny import CONFIGS
+from tests.support.tiny import CONFIGS
 
 
 def planned(name: str, capsys: pytest.CaptureFixture[str], *words: str) -> dict:

@@ -12,9 +12,9 @@ from launchers.slurm.nodes import SWITCH
 from launchers.slurm.queue import job_of, read_jobs
 from tests.launchers.recipe.conftest import write_videos
 from tests.launchers.slurm_cluster import Cluster, until
-from tests.processes import ROOT
 from tests.stages.short import overrides, run_stage
-from tests.tiny import CONFIGS
+from tests.support.processes import ROOT
+from tests.support.tiny import CONFIGS
 
 pytestmark = pytest.mark.slurm
 

@@ -11,13 +11,13 @@ from pvvae.data.video.video import write_video
 from pvvae.workflows.evaluate.timing import speed
 from pvvae.workflows.lab.demo import networks
 from pvvae.workflows.plan import reconstruction
-from tests import simulated_gpu
 from tests.arch.peers.tiny_diffusers import save_tiny
 from tests.launchers.pipelines.pipelines import run_stages_here
 from tests.launchers.squares import moving_squares
 from tests.pvvae.metrics.small_i3d import small_i3d
-from tests.small_box import small_box
 from tests.stages.short import run_stage
+from tests.support import simulated_gpu
+from tests.support.small_box import small_box
 
 long = partial(pytest.param, marks=pytest.mark.matrix)
 CLIPS = "--clips scenes --size 32x32 --frames 9 --num 2 --shown 1 --out OUT"

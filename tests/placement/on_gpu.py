@@ -31,13 +31,13 @@ from pvvae.workflows.plan.trials.synthetic_data import on_made_up_data
 from pvvae.workflows.plan.trials.trial import for_trials, take_trial
 from stages import program
 from tests.arch.published_wan import WAN22
-from tests.objective_plugins import all_terms, small_rae, write_small_dino, write_small_jepa
 from tests.pvvae.metrics.small_i3d import small_i3d
-from tests.simulated_gpu import GPU, WAITS, PlacementError
 from tests.stages.curves import in_words
 from tests.stages.short import STAGES, THIN, overrides, run_stage
 from tests.stages.toy_runs import online
-from tests.tiny import CONFIGS
+from tests.support.objective_plugins import all_terms, small_rae, write_small_dino, write_small_jepa
+from tests.support.simulated_gpu import GPU, WAITS, PlacementError
+from tests.support.tiny import CONFIGS
 
 pytestmark = pytest.mark.usefixtures("group")
 

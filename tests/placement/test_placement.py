@@ -1,6 +1,7 @@
 """Device placement, checked by running tests on a simulated GPU.
 
-By hand: ``python -m tests.simulated_gpu tests/placement/on_gpu.py``, with any arguments of pytest.
+By hand: ``python -m tests.support.simulated_gpu tests/placement/on_gpu.py``, with any arguments
+of pytest.
 """
 
 import subprocess
@@ -11,7 +12,7 @@ from pathlib import Path
 import pytest
 import torch
 
-from tests.processes import ROOT
+from tests.support.processes import ROOT
 
 
 @pytest.fixture
@@ -21,7 +22,12 @@ def simulated_gpu(tmp_path: Path) -> Callable[..., None]:
         pytest.skip("the other tests use this machine's real GPU")
 
     def run(*words: str) -> None:
-        command = [sys.executable, "-m", "tests.simulated_gpu", f"--basetemp={tmp_path}/inner"]
+        command = [
+            sys.executable,
+            "-m",
+            "tests.support.simulated_gpu",
+            f"--basetemp={tmp_path}/inner",
+        ]
         done = subprocess.run([*command, *words], cwd=ROOT, capture_output=True, text=True)
         assert done.returncode == 0, done.stdout + done.stderr
 

@@ -18,7 +18,7 @@ from pvvae.accelerator import (
     kernel_line,
     settle_accelerator,
 )
-from tests.processes import ROOT, run_python
+from tests.support.processes import ROOT, run_python
 
 PAGES = """
 import ctypes, resource, torch

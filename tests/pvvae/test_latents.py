@@ -14,8 +14,8 @@ from pvvae.data.latents.shards import channel_statistics, write_statistics
 from pvvae.errors import ConfigError
 from pvvae.latents import StoredLatents
 from pvvae.pretrained.vae_source import open_vae
-from tests.processes import ROOT
 from tests.stages.short import run_stage
+from tests.support.processes import ROOT
 
 VAE = "box:lapped_cnn"
 

@@ -2,7 +2,7 @@ import pytest
 import torch
 
 from pvvae.model import PredictiveVAE
-from tests.tiny import backbone_configs, tiny_vae
+from tests.support.tiny import backbone_configs, tiny_vae
 
 CLIP = (2, 3, 17, 32, 32)
 

@@ -6,8 +6,8 @@ import pytest
 
 from launchers.jobs import local
 from tests.launchers.slurm.fake_slurm import fake  # noqa: F401
-from tests.processes import run_python
 from tests.releases.record import HERE, RELEASES, unpack
+from tests.support.processes import run_python
 
 
 @pytest.fixture(params=RELEASES)

@@ -6,9 +6,9 @@ import pytest
 
 from launchers import cli
 from pvvae.workflows.study.outcomes import read_outcomes
-from tests.processes import ROOT
 from tests.releases.outcomes import STUDIES, unpack_outcomes
-from tests.stored_pages import changes
+from tests.support.processes import ROOT
+from tests.support.stored_pages import changes
 
 FINDINGS = {
     "attention": "-4% [-10, 1]",

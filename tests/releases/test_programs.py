@@ -17,9 +17,9 @@ from arch.vit import ViTConfig
 from pvvae.autoencoder import Autoencoder
 from pvvae.pretrained.box import located
 from pvvae.workflows.study.spec.expansion import ORIGINAL_KEYS
-from tests.processes import ROOT
 from tests.releases import surface
 from tests.releases.record import HERE, RELEASES
+from tests.support.processes import ROOT
 
 
 @pytest.fixture(scope="module")

@@ -7,7 +7,7 @@ import torch
 
 from launchers.jobs.command import Command, StageCommand
 from stages import program
-from tests.tiny import CONFIGS
+from tests.support.tiny import CONFIGS
 
 LOOP = "loop={log_every: 1, evaluate_every: 2, checkpoint_every: 2}"
 VIDEO = (

@@ -6,10 +6,10 @@ import pytest
 
 from pvvae.errors import ConfigError
 from pvvae.run.folder import checkpoint_folders, step_of_folder
-from tests.processes import run_group
 from tests.stages.curves import SHARDED, in_words
 from tests.stages.equal_runs import assert_same, log, state
 from tests.stages.short import run_stage
+from tests.support.processes import run_group
 
 LOOP = {"log_every": 2, "evaluate_every": 4, "checkpoint_every": 100, "keep_last": 1}
 COOLDOWN = {"lr": 1e-3, "warmup": 2, "schedule": "cooldown", "cooldown": 0.5}

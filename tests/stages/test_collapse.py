@@ -10,11 +10,11 @@ from pvvae.denoiser.trainer import DenoiserTrainer
 from pvvae.pretrained.runs import vae_config
 from pvvae.run.folder import is_finished, read_metrics
 from pvvae.vae.trainer import VAETrainer
-from tests.processes import run_group
 from tests.stages import worker
 from tests.stages.curves import SHARDED, in_words
 from tests.stages.equal_runs import assert_same
 from tests.stages.short import run_stage
+from tests.support.processes import run_group
 
 COMMON = {"steps": 7, "loop.evaluate_every": 1, "loop.keep_last": 1, "engine.ema_decay": 0.1}
 VAE = {

@@ -15,7 +15,7 @@ from pvvae.workflows.evaluate.continuation import Continuer, Scorer
 from stages import program
 from tests.stages.short import run_stage
 from tests.stages.toy_runs import SMALL, cache, vae_run
-from tests.tiny import CONFIGS
+from tests.support.tiny import CONFIGS
 
 pytestmark = pytest.mark.usefixtures("group", "measured_fast")
 

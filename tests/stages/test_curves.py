@@ -7,9 +7,9 @@ from pathlib import Path
 import pytest
 from safetensors import safe_open
 
-from tests.processes import run_group
 from tests.stages.curves import NETWORK, SHARDED, curve, in_words
-from tests.toy_clips import pack_toy_clips
+from tests.support.processes import run_group
+from tests.support.toy_clips import pack_toy_clips
 
 # Its runs are made by whichever test comes first.
 pytestmark = [pytest.mark.matrix, pytest.mark.timeout(1500)]

@@ -5,10 +5,10 @@ from pathlib import Path
 
 import pytest
 
-from tests.processes import run_group
 from tests.stages.curves import SHARDED, in_words
 from tests.stages.cuts import COMMON, VAE, metrics
 from tests.stages.short import run_stage
+from tests.support.processes import run_group
 
 # Its runs are made by whichever test comes first.
 pytestmark = [pytest.mark.matrix, pytest.mark.timeout(1500)]

@@ -14,8 +14,8 @@ from launchers import cli
 from pvvae.pretrained.denoisers import load_denoiser
 from pvvae.run.folder import read_config, read_metrics
 from pvvae.run.outdated import why_outdated
-from tests.objective_plugins import OF_DENOISER
 from tests.stages.flat_project import clips, sample, train
+from tests.support.objective_plugins import OF_DENOISER
 
 
 @pytest.fixture

@@ -22,7 +22,7 @@ from stages import program
 from tests.arch.published_wan import WAN22, theirs
 from tests.pvvae.diffusers.tiny_pipelines import CHANNELS, frames, parts
 from tests.stages.short import overrides
-from tests.tiny import CONFIGS
+from tests.support.tiny import CONFIGS
 
 pytestmark = pytest.mark.usefixtures("group")
 STD = (2.0,) * CHANNELS

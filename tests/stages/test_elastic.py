@@ -4,10 +4,10 @@ from pathlib import Path
 
 import pytest
 
-from tests.processes import run_group
 from tests.stages.curves import NAMES, SHARDED, SMOOTH, curve
 from tests.stages.short import run_stage
-from tests.toy_clips import pack_toy_clips
+from tests.support.processes import run_group
+from tests.support.toy_clips import pack_toy_clips
 
 # Its runs are made by whichever test comes first.
 pytestmark = [pytest.mark.matrix, pytest.mark.timeout(900)]

@@ -9,7 +9,7 @@ from pvvae import config as codec
 from tests.stages.curves import in_words
 from tests.stages.short import run_stage
 from tests.stages.worker import Killed, dying_at
-from tests.tiny import CONFIGS
+from tests.support.tiny import CONFIGS
 
 
 def test_a_resumed_run_fits_again_only_without_a_sound_checkpoint(shards, tmp_path, group):

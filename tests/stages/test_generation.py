@@ -10,10 +10,10 @@ import pytest
 from pvvae.errors import ConfigError
 from pvvae.metrics import fvd as fvd_module
 from stages import program
-from tests.objective_plugins import write_small_dino
 from tests.pvvae.metrics.small_c3d import write_small_c3d
 from tests.pvvae.metrics.small_i3d import Features
-from tests.tiny import CONFIGS
+from tests.support.objective_plugins import write_small_dino
+from tests.support.tiny import CONFIGS
 
 pytestmark = pytest.mark.usefixtures("group")
 

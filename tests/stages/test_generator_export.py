@@ -14,9 +14,9 @@ from launchers import cli
 from pvvae.data.video.video import read_video, write_video
 from pvvae.errors import ConfigError
 from pvvae.pretrained.denoisers import load_denoiser
-from tests.processes import ROOT, run_python
 from tests.pvvae.diffusers.hub import Hub
 from tests.stages.flat_project import clips, flat, sample, train
+from tests.support.processes import ROOT, run_python
 
 pytestmark = pytest.mark.usefixtures("project")
 

@@ -6,7 +6,7 @@ import sys
 
 import pytest
 
-from tests.processes import ROOT
+from tests.support.processes import ROOT
 
 FORBIDDEN = (
     *(f"pvvae/workflows/{name}/" for name in ("prepare", "evaluate", "artefacts", "report")),

@@ -16,13 +16,13 @@ from pvvae.metrics import fvd
 from pvvae.metrics.closing_line import closing_line
 from pvvae.workflows.report.runs.page import report_page
 from stages import program
-from tests.processes import ROOT, run_group
 from tests.pvvae.metrics.small_i3d import Features
 from tests.stages.curves import EPSILON, SHARDED, curve, in_words
 from tests.stages.cuts import metrics, results
 from tests.stages.short import STAGES, run_stage
 from tests.stages.worker import Killed, dying_at
-from tests.tiny import CONFIGS
+from tests.support.processes import ROOT, run_group
+from tests.support.tiny import CONFIGS
 
 pytestmark = pytest.mark.usefixtures("group")
 

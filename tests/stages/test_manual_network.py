@@ -9,7 +9,7 @@ from arch import registry
 from pvvae.pretrained.runs import load_vae
 from stages import program
 from tests.stages.short import overrides
-from tests.tiny import CONFIGS
+from tests.support.tiny import CONFIGS
 
 
 @pytest.mark.usefixtures("group")

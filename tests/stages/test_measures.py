@@ -16,7 +16,7 @@ from stages.evaluations import show_clips as show_clips_module
 from tests.arch.checkout import write_checkout
 from tests.launchers.conftest import packed, vae_run, videos
 from tests.stages.cuts import dying
-from tests.tiny import CONFIGS
+from tests.support.tiny import CONFIGS
 
 pytestmark = pytest.mark.usefixtures("group")
 __all__ = ["packed", "vae_run", "videos"]

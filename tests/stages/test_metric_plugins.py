@@ -26,8 +26,8 @@ from pvvae.workflows.study.pages.page import write_study_page
 from pvvae.workflows.study.runs.gathering import settle
 from stages import program
 from tests.launchers.conftest import PLUGIN
-from tests.processes import ROOT, run_group
 from tests.stages.flat_project import train
+from tests.support.processes import ROOT, run_group
 
 EXAMPLES = re.findall(r"```python\n(.*?)```", (ROOT / "docs/evaluation.md").read_text(), re.DOTALL)
 LABEL = r"=<b>$\light_$ & 5%"

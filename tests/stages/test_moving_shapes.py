@@ -9,7 +9,7 @@ import pytest
 from pvvae.errors import ConfigError
 from pvvae.toy.shapes import CLASSES, GROUND, draw
 from stages import program
-from tests.tiny import CONFIGS
+from tests.support.tiny import CONFIGS
 
 pytestmark = pytest.mark.usefixtures("group")
 

@@ -7,12 +7,12 @@ from pvvae.pretrained.runs import checkpoint_of, load_vae
 from pvvae.run.fragments import FragmentReader
 from pvvae.workflows.plan.compute import total_flops
 from pvvae.workflows.report.runs.curves import write_plots
-from tests.objective_plugins import EXAMPLES, NAMES, all_terms, member, write_small_dino
-from tests.processes import run_group, run_pvvae
 from tests.pvvae.workflows.plan.stages import config_of
 from tests.stages.curves import EPSILON, SHARDED, curve, in_words, vit
 from tests.stages.short import run_stage
-from tests.tiny import CONFIGS
+from tests.support.objective_plugins import EXAMPLES, NAMES, all_terms, member, write_small_dino
+from tests.support.processes import run_group, run_pvvae
+from tests.support.tiny import CONFIGS
 
 BUCKET = {"frames": 9, "height": 48, "width": 48, "batch": 2}
 SMALL = [

@@ -12,12 +12,12 @@ from pvvae.pretrained.runs import load_vae
 from pvvae.run.folder import checkpoint_folders, read_config, read_metrics
 from pvvae.workflows.plan.plan import checkpoint_bytes
 from pvvae.workflows.plan.stage import stage_of
-from tests.processes import run_group
 from tests.stages.curves import SHARDED, SMOOTH, curve, in_words, vit
 from tests.stages.cuts import VAE, metrics, results
 from tests.stages.equal_runs import assert_same, state
 from tests.stages.short import run_stage
-from tests.tiny import CONFIGS
+from tests.support.processes import run_group
+from tests.support.tiny import CONFIGS
 
 MUON = ["optimizer.name=muon", "optimizer.lr=auto"]
 CHEAP = ["objective.weight_lpips=0", "engine.ema_decay=0.9"]

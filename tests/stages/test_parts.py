@@ -4,9 +4,9 @@ from pathlib import Path
 
 import pytest
 
-from tests.processes import run_group
 from tests.stages.curves import SMOOTH, curve
 from tests.stages.short import run_stage
+from tests.support.processes import run_group
 
 pytestmark = [pytest.mark.matrix, pytest.mark.timeout(900)]
 

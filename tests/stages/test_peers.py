@@ -21,7 +21,7 @@ from tests.arch.checkout import weights, write_checkout
 from tests.arch.peers.tiny_diffusers import save_tiny
 from tests.pvvae.metrics.small_i3d import Features
 from tests.stages.short import overrides
-from tests.tiny import CONFIGS
+from tests.support.tiny import CONFIGS
 
 pytestmark = pytest.mark.usefixtures("group")
 

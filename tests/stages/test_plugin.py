@@ -11,7 +11,7 @@ from pvvae.pretrained.runs import load_vae
 from stages import program
 from tests.arch.plugin_text import PLUGIN
 from tests.stages.short import overrides
-from tests.tiny import CONFIGS
+from tests.support.tiny import CONFIGS
 
 YAML = f"""
 extends: {CONFIGS}/tiny/cnn/predictive.yaml

@@ -7,9 +7,9 @@ from pathlib import Path
 
 import pytest
 
-from tests.processes import run_group
 from tests.stages.curves import NAMES, SHARDED, SMOOTH, curve, vit
 from tests.stages.short import run_stage
+from tests.support.processes import run_group
 
 # Its runs are made by whichever test comes first.
 pytestmark = [pytest.mark.matrix, pytest.mark.timeout(900)]

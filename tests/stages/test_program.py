@@ -8,8 +8,8 @@ from pvvae import config as codec
 from pvvae.errors import ConfigError
 from pvvae.pretrained import box as box_module
 from stages import program
-from tests.small_box import backbone, latte, small_box
-from tests.tiny import CONFIGS
+from tests.support.small_box import backbone, latte, small_box
+from tests.support.tiny import CONFIGS
 
 
 @pytest.fixture(scope="module")

@@ -17,8 +17,8 @@ from pvvae.pretrained.denoisers import denoiser_config
 from pvvae.pretrained.runs import load_vae
 from pvvae.workflows.lab.demo.networks import cast_after
 from stages import program
-from tests.small_box import small_box
-from tests.tiny import CONFIGS
+from tests.support.small_box import small_box
+from tests.support.tiny import CONFIGS
 
 pytestmark = [pytest.mark.matrix, pytest.mark.usefixtures("group")]
 LOOKS = ["loop.log_every=2", "loop.evaluate_every=2", "loop.checkpoint_every=2"]

@@ -5,9 +5,9 @@ from pathlib import Path
 import pytest
 
 from pvvae.run.folder import read_metrics
-from tests.processes import run_group
 from tests.stages.curves import SHARDED, in_words
 from tests.stages.cuts import VAE, metrics, results
+from tests.support.processes import run_group
 
 # Its runs are made by whichever test comes first.
 pytestmark = [pytest.mark.matrix, pytest.mark.timeout(900)]

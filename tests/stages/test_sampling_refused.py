@@ -11,7 +11,7 @@ from pvvae.errors import ConfigError
 from pvvae.pretrained.runs import load_vae
 from tests.stages.short import run_stage
 from tests.stages.toy_runs import SMALL, cache, save, vae_run
-from tests.toy_clips import pack_toy_clips
+from tests.support.toy_clips import pack_toy_clips
 
 pytestmark = pytest.mark.usefixtures("group")
 

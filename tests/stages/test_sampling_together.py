@@ -8,9 +8,9 @@ import pytest
 
 from pvvae.errors import ConfigError
 from pvvae.run.folder import read_metrics
-from tests.processes import run_group
 from tests.stages.short import run_stage
 from tests.stages.toy_runs import SMALL, cache, online, shake, vae_run
+from tests.support.processes import run_group
 
 pytestmark = [pytest.mark.usefixtures("group"), pytest.mark.matrix]
 

@@ -10,8 +10,8 @@ from pvvae.workflows.evaluate.futures import repeated
 from pvvae.workflows.lab.scenes import SceneSettings, packaged_pictures
 from pvvae.workflows.lab.scenes.held_out import horizon, scene_clip
 from stages import program
-from tests.small_box import small_box
-from tests.tiny import CONFIGS
+from tests.support.small_box import small_box
+from tests.support.tiny import CONFIGS
 
 pytestmark = pytest.mark.usefixtures("group")
 NUM, SEED = 5, 7

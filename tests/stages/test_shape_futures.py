@@ -11,7 +11,7 @@ from pvvae.toy.shapes import GROUND
 from pvvae.workflows.evaluate.futures import repeated
 from stages import program
 from stages.evaluations import evaluate_shape_futures
-from tests.tiny import CONFIGS
+from tests.support.tiny import CONFIGS
 
 pytestmark = pytest.mark.usefixtures("group")
 

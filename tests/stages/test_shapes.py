@@ -14,9 +14,9 @@ from pvvae.errors import ConfigError
 from pvvae.workflows.prepare.pack import pack
 from stages import program
 from tests.launchers.squares import FPS, moving_squares
-from tests.processes import ROOT
 from tests.stages.short import run_stage
-from tests.tiny import CONFIGS
+from tests.support.processes import ROOT
+from tests.support.tiny import CONFIGS
 
 Taken = dict[tuple[int, int], set[str]]
 UPRIGHT, WIDE = "upright.mp4", "wide.mp4"

@@ -20,13 +20,13 @@ from pvvae.engine import Engine
 from pvvae.model import PredictiveVAE
 from pvvae.run.folder import is_finished
 from stages import program
-from tests.objective_plugins import write_small_dino
-from tests.shipped_training import study_files, training_files, training_runs
 from tests.stages.curves import curve
 from tests.stages.short import run_stage
 from tests.stages.shrunk import LATENT_CHANNELS, MOST_PARAMETERS, SIDE, STEPS, shrunk
 from tests.stages.toy_runs import save
 from tests.stages.worker import Killed, dying_at
+from tests.support.objective_plugins import write_small_dino
+from tests.support.shipped_training import study_files, training_files, training_runs
 
 pytestmark = [pytest.mark.matrix, pytest.mark.usefixtures("group")]
 

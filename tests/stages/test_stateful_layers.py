@@ -14,10 +14,10 @@ from pvvae.denoiser.rectified_flow import SamplerConfig, guided, sample
 from pvvae.pretrained.denoisers import denoiser_config
 from pvvae.pretrained.runs import load_vae
 from pvvae.testing import check_network
-from tests.processes import ROOT, run_group
 from tests.stages.curves import EPSILON, SHARDED, curve, in_words, vit
 from tests.stages.short import run_stage
 from tests.stages.toy_runs import SMALL, online
+from tests.support.processes import ROOT, run_group
 
 pytestmark = pytest.mark.usefixtures("group")
 

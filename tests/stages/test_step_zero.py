@@ -8,7 +8,7 @@ from pvvae.vae import trainer
 from pvvae.vae.step_zero import untrained_vae
 from tests.stages.curves import in_words
 from tests.stages.short import run_stage
-from tests.tiny import CONFIGS
+from tests.support.tiny import CONFIGS
 
 
 @pytest.mark.parametrize("network", ["cnn", "lapped_cnn"], ids=["random", "fitted"])

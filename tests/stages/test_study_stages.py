@@ -18,7 +18,7 @@ from pvvae.run.folder import read_metrics
 from stages import program
 from tests.stages.short import run_stage
 from tests.stages.toy_runs import vae_run
-from tests.tiny import CONFIGS
+from tests.support.tiny import CONFIGS
 
 pytestmark = pytest.mark.usefixtures("group")
 SIZE = {"frames": 17, "height": 32, "width": 32}

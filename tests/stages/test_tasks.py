@@ -31,10 +31,10 @@ from pvvae.workflows.report.fed_clips import training_clips
 from stages import program
 from tests.arch.peers.tiny_diffusers import save_tiny
 from tests.launchers.squares import moving_squares
-from tests.processes import ROOT
 from tests.pvvae.metrics.small_i3d import small_i3d
 from tests.stages.short import run_here
-from tests.standalone import outputs_without_pvvae
+from tests.support.processes import ROOT
+from tests.support.standalone import outputs_without_pvvae
 
 RUNS = Path("runs/vit_base")
 FEW = (

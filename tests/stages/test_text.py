@@ -35,11 +35,11 @@ from pvvae.workflows.plan.stage import stage_of
 from pvvae.workflows.report.runs.page import report_page
 from stages import program
 from tests.launchers.pipelines.pipelines import run_stages_here
-from tests.processes import run_group
 from tests.pvvae.metrics.small_i3d import small_i3d
 from tests.releases.record import interrupt
 from tests.stages.flat_project import COLOURS, clips, pack, sample, train
 from tests.stages.tiny_text import write_encoder
+from tests.support.processes import run_group
 
 TEXT = ("text={model: t5, tokens: 6}", "denoiser.num_classes=null", "latents=runs/captioned")
 RED, GREEN = "a red wall", "a green wall"

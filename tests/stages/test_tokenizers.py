@@ -13,17 +13,17 @@ from pvvae.run.fragments import FragmentReader
 from pvvae.workflows.plan.stage import stage_of
 from stages import program
 from tests.launchers.recipe.conftest import paper
-from tests.objective_plugins import (
+from tests.stages.curves import EPSILON, SHARDED, curve, in_words, vit
+from tests.stages.short import run_stage
+from tests.stages.toy_runs import SMALL, online, vae_run
+from tests.support.objective_plugins import (
     small_rae,
     write_small_dino,
     write_small_jepa,
     write_tokenizer_examples,
 )
-from tests.processes import run_group
-from tests.stages.curves import EPSILON, SHARDED, curve, in_words, vit
-from tests.stages.short import run_stage
-from tests.stages.toy_runs import SMALL, online, vae_run
-from tests.tiny import CONFIGS
+from tests.support.processes import run_group
+from tests.support.tiny import CONFIGS
 
 pytestmark = pytest.mark.usefixtures("group")
 

@@ -18,7 +18,7 @@ from pvvae.run.folder import read_config, read_metrics
 from stages import program
 from tests.arch.published_wan import WAN22, theirs
 from tests.stages.short import overrides
-from tests.tiny import CONFIGS
+from tests.support.tiny import CONFIGS
 
 pytestmark = pytest.mark.usefixtures("group")
 

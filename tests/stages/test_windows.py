@@ -12,8 +12,8 @@ from pvvae.data.held_out import held_out_clips
 from pvvae.data.latents.clip_timing import comparable_sets
 from pvvae.data.latents.shards import LatentDataset, latent_subset
 from pvvae.data.random_crops import RandomCrops
-from tests.numbered import numbers_in, write_numbered
 from tests.stages.flat_project import CONFIGS, train
+from tests.support.numbered import numbers_in, write_numbered
 
 LENGTHS = (60, 31, 95)
 SHAPE = {"frames": 9, "height": 32, "width": 32}

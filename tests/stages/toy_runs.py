@@ -13,8 +13,8 @@ from pvvae.config import decode, load_plugins
 from pvvae.model import PredictiveVAE
 from pvvae.pretrained.denoisers import load_denoiser
 from tests.launchers.conftest import PLUGIN
-from tests.saved import save_checkpoint
 from tests.stages.short import run_stage
+from tests.support.saved import save_checkpoint
 
 SMALL = (
     "denoiser.latent_channels=4",

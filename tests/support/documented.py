@@ -16,7 +16,7 @@ from tests.launchers.conftest import toy_latte_run, toy_vae_run
 from tests.launchers.squares import moving_squares
 from tests.pvvae.workflows.report.conftest import write_run
 
-ROOT = Path(__file__).resolve().parent.parent
+ROOT = Path(__file__).resolve().parents[2]
 PAGES = [ROOT / "README.md", ROOT / "CONTRIBUTING.md", *sorted((ROOT / "docs").rglob("*.md"))]
 PROGRAMS = ("make", "pvvae", "deepspeed", "sbatch")
 

@@ -3,7 +3,7 @@
 from launchers.lab.gpu_checks.comparing import shipped_backbone
 from pvvae.autoencoder import Autoencoder
 from pvvae.pretrained.vae_folder import describe
-from tests.tiny import tiny_vae
+from tests.support.tiny import tiny_vae
 
 
 def files_in(folder):

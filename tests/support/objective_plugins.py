@@ -11,9 +11,9 @@ from arch import registry
 from arch.interface import import_torchvision
 from pvvae.config import read_yaml
 from pvvae.vae.plugins import MaskingConfig, PixelLossConfig, RegularizerConfig
-from tests.tiny import CONFIGS
+from tests.support.tiny import CONFIGS
 
-MANUAL = (Path(__file__).parents[1] / "docs/objective.md").read_text()
+MANUAL = (Path(__file__).parents[2] / "docs/objective.md").read_text()
 OF_VAE, OF_DENOISER = MANUAL.split("## The denoiser's loss and sampler")
 *EXAMPLES, OWN_LOOP = re.findall(r"```python\n(.*?)```", OF_VAE, re.DOTALL)
 FAMILIES = {

@@ -21,9 +21,9 @@ from typing import Any
 
 from pvvae.accelerator import on_cpu
 
-ROOT = Path(__file__).resolve().parent.parent
+ROOT = Path(__file__).resolve().parents[2]
 PRELOADED = [
-    *("tests.processes", "launchers.cli", "stages.program", "pvvae.engine", "deepspeed"),
+    *("tests.support.processes", "launchers.cli", "stages.program", "pvvae.engine", "deepspeed"),
     *("pvvae.vae.trainer", "pvvae.denoiser.trainer", "wandb", "torch._dynamo"),
     *("pvvae.workflows.plan.trials.dry_run", "launchers.commands.checking.dry_run"),
 ]

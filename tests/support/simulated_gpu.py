@@ -452,7 +452,7 @@ def install(machine: Machine | None = None, *, computes: bool = True) -> None:
 if __name__ == "__main__":
     import pytest
 
-    from tests import simulated_gpu  # the module that tests import, not this __main__
+    from tests.support import simulated_gpu  # the module that tests import, not this __main__
 
     simulated_gpu.install()
     sys.exit(pytest.main(sys.argv[1:]))

@@ -10,7 +10,7 @@ from pvvae.data.latents.metadata import LatentScale
 from pvvae.pretrained.box import BoxedLatte, BoxedVAE
 from pvvae.pretrained.box_writing import PackedLatte, PackedVAE, write_box
 from pvvae.pretrained.vae_folder import describe
-from tests.tiny import CONFIGS, tiny_vae
+from tests.support.tiny import CONFIGS, tiny_vae
 
 BACKBONE = CONFIGS / "box/stages/transformer.yaml"
 SMALL = {"latent_channels": 6, "width": 16, "heads": 2, "encoder_blocks": 1, "decoder_blocks": 1}

@@ -10,7 +10,7 @@ from collections import Counter
 
 import pytest
 
-from tests.processes import ROOT
+from tests.support.processes import ROOT
 
 DURATIONS = ROOT / "tests/durations.json"
 QUICK_SECONDS = 2.4

@@ -8,7 +8,7 @@ from arch.interface import BackboneConfig, DenoiserConfig, DiscriminatorConfig
 from pvvae import config as codec
 from pvvae.model import PredictiveVAE
 
-CONFIGS = Path(__file__).resolve().parent.parent / "configs"
+CONFIGS = Path(__file__).resolve().parents[2] / "configs"
 
 
 def fragments(what: str) -> list[Path]:

@@ -4,7 +4,7 @@ import sys
 import torch
 
 from arch.layers.parameters import normal_
-from tests.processes import ROOT
+from tests.support.processes import ROOT
 
 
 def test_it_is_torchs_own_draw() -> None:
@@ -19,7 +19,7 @@ def test_it_is_torchs_own_draw() -> None:
 def test_a_network_on_the_meta_device_does_without_torchs_compiler() -> None:
     code = """
 import sys, torch
-from tests import tiny
+from tests.support import tiny
 with torch.device("meta"):
     for config in (*tiny.backbone_configs(), tiny.denoiser_config(), tiny.discriminator_config()):
         config.build()

@@ -13,7 +13,7 @@ from arch.interface import PeerConfig
 from arch.peers.external import External
 from pvvae import config as codec
 from tests.arch.checkout import weights, write_checkout
-from tests.processes import ROOT
+from tests.support.processes import ROOT
 
 
 @pytest.fixture

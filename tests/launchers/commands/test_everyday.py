@@ -21,8 +21,8 @@ from pvvae.data.video.video import probe, read_video, write_video
 from pvvae.errors import ConfigError
 from pvvae.toy.shapes import ball_clips
 from pvvae.workflows.prepare.pack import pack
-from tests.corners import centre, red_spot
-from tests.processes import ROOT
+from tests.support.corners import centre, red_spot
+from tests.support.processes import ROOT
 
 RUN = ("--run", "box:balls")
 
@@ -114,6 +114,22 @@ def test_training_batches_of_prepared_video_have_their_colours_in_place(planar):
     config = DataConfig(train="data", slots=1, buckets=(bucket,), flip=0.0)
     x = TrainingClips(config, steps=1, seed=0, planar=planar).batch(0, 0).x
     assert centre(to_uint8(x)[0]) == pytest.approx([32, 32], abs=0.15)
+
+
+def test_a_folder_with_the_former_chroma_gets_a_lost_shard_back_as_it_was():
+    write_video("in/spot.mp4", red_spot(), fps=25)
+    words = ["data", "pack", "in", "--short-side", "64", "--frames", "9", "--store", "video"]
+    assert cli.main([*words, "new"]) == cli.main([*words, "old", "--no-aligned-chroma"]) == 0
+    assert "chroma" not in Path("old/index.json").read_text()
+    (old,), (new,) = (Path(name).glob("*.tar") for name in ("old", "new"))
+    before = old.read_bytes()
+    old.unlink()
+    assert cli.main([*words, "old"]) == 0
+    assert (
+        [shard.read_bytes() for shard in Path("old").glob("*.tar")]
+        == [before]
+        != [new.read_bytes()]
+    )
 
 
 def test_a_study_gives_latex_and_plots_from_any_working_folder(monkeypatch):

@@ -10,7 +10,7 @@ from arch.layers.attention.kernels import KERNELS, Call
 from arch.layers.attention.mask import Mask
 from launchers.doctor.attention import HEADS, attention, computes, import_trouble
 from launchers.doctor.findings import Finding, Wanted
-from tests.shipped_training import training_files, training_runs
+from tests.support.shipped_training import training_files, training_runs
 
 
 class Wrong:

@@ -7,7 +7,7 @@ import pytest
 from launchers.doctor.config_requirements import stage, time_left, wanted_by, with_plan
 from pvvae.workflows.plan import FRACTION
 from stages import program
-from tests.processes import ROOT
+from tests.support.processes import ROOT
 
 TINY = ROOT / "configs/tiny/vit/predictive.yaml"
 SMALL = (

@@ -7,7 +7,7 @@ import pytest
 
 from launchers.doctor.findings import Wanted
 from launchers.doctor.host import cores, group_quota
-from tests.processes import run_python
+from tests.support.processes import run_python
 
 ONE = """
 import os

@@ -13,7 +13,7 @@ from launchers.doctor import attention
 from launchers.doctor import install_kernels as installer
 from launchers.doctor.findings import Wanted
 from launchers.slurm import client
-from tests.processes import ROOT
+from tests.support.processes import ROOT
 
 
 @pytest.fixture

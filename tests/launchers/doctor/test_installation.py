@@ -3,7 +3,7 @@
 from packaging.requirements import Requirement
 
 from launchers.doctor.installation import LOCKS, compare, headers, normal, read_lock, unmet
-from tests.processes import ROOT
+from tests.support.processes import ROOT
 
 LOCK = {"torch": "2.13.0", "webdataset": "1.0.2"}
 REQUIRED = [Requirement("torch>=2.10"), Requirement("webdataset>=1.0")]

@@ -4,7 +4,7 @@ import pytest
 import torch
 
 from launchers.jobs.command import StageCommand
-from tests.tiny import CONFIGS
+from tests.support.tiny import CONFIGS
 
 
 @pytest.mark.parametrize(("gpus", "expected"), [(0, 1), (1, 1), (7, 7), (8, 8), (9, 8)])

@@ -35,6 +35,7 @@ def run_stages_here(monkeypatch):
     started = []
 
     def run(command):
+        command = command.tuned(processes=1)
         stage = program.resume(command.config, read_overrides(command.overrides))
         if not stage.already_finished():
             started.append(Path(stage.config.run).name)
@@ -46,3 +47,26 @@ def run_stages_here(monkeypatch):
 
     monkeypatch.setattr(StageCommand, "run", run)
     return started
+
+
+TWO_STEPS = """
+extends: configs/sizes/mini.yaml
+text: {model: t5, tokens: 4}
+networks:
+  vit: {backbone: {width: 16, heads: 1, encoder_blocks: 1, decoder_blocks: 1}}
+  cnn: {backbone: {head_dim: 8}}
+set:
+  steps: 2
+  num: 2
+  fvd_side: 32
+  controls: false
+  held_out: {clips: 1}
+  data: {buckets: [{frames: 17, height: 32, width: 32, batch: 1}]}
+  objective: {weight_lpips: 0.0}
+  optimizer: {warmup: 0}
+  discriminator_optimizer: {warmup: 0}
+  latte: {batch: 2, denoiser: {depth: 2, width: 16, heads: 1}, early: {num: 0}}
+  generate: {sampler: {steps: 1}}
+  evaluate_reconstruction: {artefact_clips: 0}
+"""
+"""A size at which every stage takes two steps."""

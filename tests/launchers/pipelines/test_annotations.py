@@ -13,7 +13,7 @@ from launchers.pipelines.pipeline import read_pipeline
 from launchers.pipelines.problems import problems_of
 from launchers.studies.request import read
 from tests.launchers.recipe.conftest import paper, write_videos
-from tests.tiny import CONFIGS
+from tests.support.tiny import CONFIGS
 
 BROKEN = '[\n{"path": "64_0.mp4", "label": "a", "split": "test",}\n]'
 LINE = r"videos/annotations.json:2: not JSON.*to go on without it, add (\S+)"

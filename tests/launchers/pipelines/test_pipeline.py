@@ -10,7 +10,7 @@ from pvvae import distributed
 from pvvae.errors import ConfigError
 from pvvae.pretrained import box as box_module
 from pvvae.run.progress import progress
-from tests.small_box import small_box
+from tests.support.small_box import small_box
 
 TEXT = """\
 folder: {folder}/runs

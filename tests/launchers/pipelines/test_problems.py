@@ -24,7 +24,7 @@ from pvvae.files import write_json
 from pvvae.pretrained import hub_cache
 from pvvae.training.monitoring.gpus import DEVICES
 from pvvae.workflows.plan import cost as cost_module
-from tests.processes import ROOT
+from tests.support.processes import ROOT
 
 GPUS = {"nodes": 1, "gpus-per-node": 2}
 

@@ -24,9 +24,9 @@ from pvvae.run.outdated import why_outdated
 from pvvae.run.run import Run
 from pvvae.vae.plugins import PixelLossConfig
 from tests.launchers.pipelines.pipelines import run_stages_here
-from tests.processes import ROOT
 from tests.releases.record_graphs import GRAPHS
 from tests.stages.flat_project import clips
+from tests.support.processes import ROOT
 
 PIPELINE = """
 folder: runs/cnn

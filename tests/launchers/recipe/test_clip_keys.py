@@ -14,7 +14,7 @@ from pvvae.workflows.evaluate.clip_set import evaluation_clips
 from pvvae.workflows.plan.loader import StoredClips
 from stages import program
 from tests.launchers.recipe.conftest import configs_of, paper
-from tests.numbered import numbers_in, write_numbered
+from tests.support.numbered import numbers_in, write_numbered
 
 
 def tiny(*words):

@@ -11,31 +11,11 @@ from launchers import cli
 from pvvae.config.layers import ORIGINS
 from pvvae.errors import ConfigError
 from pvvae.run.folder import read_config
-from tests.launchers.pipelines.pipelines import run_stages_here
+from tests.launchers.pipelines.pipelines import TWO_STEPS, run_stages_here
 from tests.launchers.recipe.conftest import paper, write_videos
 from tests.stages.tiny_text import write_encoder
-from tests.toy_clips import moving_pattern
+from tests.support.toy_clips import moving_pattern
 
-SIZE = """
-extends: configs/sizes/mini.yaml
-text: {model: t5, tokens: 4}
-networks:
-  vit: {backbone: {width: 16, heads: 1, encoder_blocks: 1, decoder_blocks: 1}}
-  cnn: {backbone: {head_dim: 8}}
-set:
-  steps: 2
-  num: 2
-  fvd_side: 32
-  controls: false
-  held_out: {clips: 1}
-  data: {buckets: [{frames: 17, height: 32, width: 32, batch: 1}]}
-  objective: {weight_lpips: 0.0}
-  optimizer: {warmup: 0}
-  discriminator_optimizer: {warmup: 0}
-  latte: {batch: 2, denoiser: {depth: 2, width: 16, heads: 1}, early: {num: 0}}
-  generate: {sampler: {steps: 1}}
-  evaluate_reconstruction: {artefact_clips: 0}
-"""
 WORDS = ["videos=videos", "size=two.yaml"]
 SCORING = ["samples", "evaluate_reconstruction", "evaluate_generation"]
 
@@ -46,7 +26,7 @@ def run(*words):
 
 @pytest.fixture(autouse=True)
 def started(_empty_folder, group, monkeypatch):
-    Path("two.yaml").write_text(SIZE)
+    Path("two.yaml").write_text(TWO_STEPS)
     write_videos(count=4, frames=40)
     return run_stages_here(monkeypatch)
 
@@ -104,7 +84,8 @@ def test_on_slurm_only_the_jobs_between_both_ends_are_submitted(capsys):
 VARIABLES = (
     "videos=toy:balls", "images=stills", "backbone=cnn", "latent=t2s8c8", "resolution=32x48",
     "text=true", "recipe=fast", "optimizer=adamw", "frames=21", "fps=20", "frame_stride=2",
-    "camera_motion=0.5", "init=box:balls", "vae=box:lapped_cnn", "until=predictive",
+    "camera_motion=0.5", "init=box:balls", "vae=box:lapped_cnn", "size=other.yaml", "tune=true",
+    "until=predictive",
 )  # fmt: skip
 
 
@@ -113,6 +94,7 @@ VARIABLES = (
 def test_every_pair_of_variables_samples_or_is_refused(started, capsys):
     """The pairs that the check accepts are packed into a few pipelines, which must all finish."""
     write_encoder(Path("t5"))
+    Path("other.yaml").write_text(TWO_STEPS.replace("mini.yaml", "tiny.yaml"))
     Path("stills").mkdir()
     for number, video in enumerate(Path("videos").glob("*.mp4")):
         video.with_suffix(".txt").write_text("a red square")
@@ -134,10 +116,12 @@ def test_every_pair_of_variables_samples_or_is_refused(started, capsys):
         chosen = set(min(left, key=sorted))
         others = draw.sample(VARIABLES, len(VARIABLES))
         for word in sorted(others, key=lambda w: -sum({w, one} in left for one in chosen)):
-            chosen |= {word} if all({word, one} in accepted for one in chosen) else set()
+            is_needed = any(word in pair for pair in left)
+            if is_needed and all({word, one} in accepted for one in chosen):
+                chosen.add(word)
         runs += 1
         for words in (chosen, chosen - {VARIABLES[-1]}):
-            assert run(*words_of(words), f"folder=runs/{runs}", "optimizer.lr=1e-4") == 0, (
+            assert run(*words_of(words), f"folder=runs/{runs}") == 0, (
                 words,
                 capsys.readouterr().err[-600:],
             )

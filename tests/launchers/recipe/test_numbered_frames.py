@@ -18,9 +18,9 @@ from pvvae.data.shards.index import ShardIndex
 from pvvae.data.video.pixels import to_uint8
 from pvvae.workflows.evaluate.clip_set import EvaluationClips
 from tests.launchers.recipe.conftest import configs_of, paper
-from tests.numbered import numbers_in, write_numbered
 from tests.pvvae.metrics.small_i3d import small_i3d
 from tests.stages.flat_project import clips, train
+from tests.support.numbered import numbers_in, write_numbered
 
 pytestmark = pytest.mark.usefixtures("group")
 

@@ -27,8 +27,8 @@ from pvvae.errors import ConfigError
 from pvvae.files import write_json
 from pvvae.run.processes import STOPPED
 from tests.launchers.shell import HOSTILE, submitted
-from tests.network_disk import hide
-from tests.processes import ROOT
+from tests.support.network_disk import hide
+from tests.support.processes import ROOT
 
 CNN = ROOT / "configs/cnn/pipeline.yaml"
 

@@ -9,7 +9,7 @@ from launchers.slurm.nodes import (
     told_of,
     wrong_nodes,
 )
-from tests.network_disk import hide
+from tests.support.network_disk import hide
 
 
 def _wrong(name: str) -> dict[str, object]:

@@ -19,7 +19,7 @@ from pvvae.run.fragments import Fragment, FragmentReader, write_fragments
 from pvvae.run.inputs import keep_inputs
 from pvvae.run.processes import lock_folder
 from pvvae.run.replaced import set_aside
-from tests.saved import save_checkpoint
+from tests.support.saved import save_checkpoint
 
 RUN = Path("runs/a/vae")
 FIRST, LAST = (RUN / f"checkpoints/step_0000000{step}" for step in (1, 2))

@@ -2,7 +2,7 @@
 
 from arch import registry
 from launchers.studies.request import read
-from tests.tiny import CONFIGS
+from tests.support.tiny import CONFIGS
 
 FILE = CONFIGS / "studies/real_video.yaml"
 PLUGIN = """

@@ -13,7 +13,7 @@ from tests.launchers.studies.in_process import run_in_this_process
 from tests.launchers.studies.shipped import cells
 from tests.launchers.studies.waves import write_waves
 from tests.pvvae.metrics.small_i3d import small_i3d
-from tests.tiny import CONFIGS
+from tests.support.tiny import CONFIGS
 
 SHORT = [
     *("height=32", "width=32", "num=4", "held_out.clips=2"),

@@ -15,7 +15,7 @@ from stages import program
 from tests.launchers.studies.in_process import run_in_this_process
 from tests.launchers.studies.shipped import cells
 from tests.launchers.studies.waves import write_waves
-from tests.tiny import CONFIGS
+from tests.support.tiny import CONFIGS
 
 STUDY = CONFIGS / "studies/data_size.yaml"
 

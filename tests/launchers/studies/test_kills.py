@@ -13,7 +13,7 @@ import pytest
 
 from launchers.studies.request import StudyRequest
 from pvvae.workflows.study.outcomes import read_outcomes
-from tests.processes import ROOT
+from tests.support.processes import ROOT
 
 KILLS = 10
 SECONDS = (3.0, 9.0)

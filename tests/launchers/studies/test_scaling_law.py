@@ -33,7 +33,7 @@ from pvvae.workflows.study.spec.variations import near_width, width_of
 from stages import program
 from tests.launchers.studies.in_process import run_in_this_process
 from tests.launchers.studies.waves import write_waves
-from tests.tiny import CONFIGS
+from tests.support.tiny import CONFIGS
 
 FILE = CONFIGS / "studies/scaling_law.yaml"
 ALL, PER_STEP = 827, 320

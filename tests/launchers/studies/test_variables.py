@@ -17,7 +17,7 @@ from pvvae.workflows.study.outcomes import Outcome, write_outcome
 from stages import program
 from tests.launchers.studies.shipped import cells
 from tests.launchers.studies.waves import write_waves
-from tests.tiny import CONFIGS
+from tests.support.tiny import CONFIGS
 
 NAMES = [
     path.stem

@@ -18,7 +18,7 @@ from pvvae import config as codec
 from pvvae.metrics import fvd
 from stages import program
 from tests.pvvae.metrics.small_i3d import Features
-from tests.tiny import CONFIGS
+from tests.support.tiny import CONFIGS
 
 pytestmark = pytest.mark.usefixtures("group")
 

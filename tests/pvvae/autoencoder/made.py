@@ -5,7 +5,7 @@ from arch.registry import load_plugin, lookup
 from pvvae.autoencoder import Autoencoder
 from pvvae.pretrained.vae_folder import describe
 from tests.launchers.conftest import PLUGIN
-from tests.tiny import backbone_configs, tiny_vae
+from tests.support.tiny import backbone_configs, tiny_vae
 
 load_plugin(PLUGIN)
 CONFIGS = [*backbone_configs(), lookup(BackboneConfig, "toy")(latent_channels=4)]

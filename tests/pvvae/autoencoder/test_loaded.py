@@ -10,7 +10,7 @@ from pvvae.autoencoder import Autoencoder
 from pvvae.diffusers import AutoencoderPV
 from pvvae.pretrained.box import SHIPPED
 from pvvae.pretrained.vae_folder import describe, is_published
-from tests.tiny import tiny_vae
+from tests.support.tiny import tiny_vae
 
 BUNDLED = sorted(folder.name for folder in SHIPPED.iterdir() if is_published(folder))
 

@@ -12,7 +12,7 @@ from pvvae.autoencoder.tiling import Tiles, Tiling
 from pvvae.metrics.pixel_errors import frame_psnr
 from pvvae.model import PredictiveVAE
 from tests.arch.contract import awake
-from tests.tiny import CONFIGS
+from tests.support.tiny import CONFIGS
 
 
 def vae(name: str) -> PredictiveVAE:

@@ -14,7 +14,7 @@ from pvvae.errors import ConfigError
 from pvvae.pretrained.vae_folder import describe
 from pvvae.toy.shapes import ball_clips
 from tests.arch.small_vit import small
-from tests.tiny import tiny_vae
+from tests.support.tiny import tiny_vae
 
 
 @pytest.mark.parametrize("name", ["box:vit", "box:cnn"])

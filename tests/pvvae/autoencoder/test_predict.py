@@ -19,7 +19,7 @@ from pvvae.pretrained.vae_folder import describe
 from pvvae.vae.predictor import prediction_facts
 from tests.pvvae.autoencoder.made import CONFIGS
 from tests.stages.short import run_stage
-from tests.tiny import tiny_vae
+from tests.support.tiny import tiny_vae
 
 X = torch.rand(2, 3, 17, 32, 32, generator=torch.Generator().manual_seed(0)) * 2 - 1
 

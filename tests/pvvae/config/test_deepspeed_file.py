@@ -12,9 +12,9 @@ from pvvae.config.deepspeed_file import PASSED, ZERO
 from pvvae.config.overrides import apply_values, dotted
 from pvvae.errors import ConfigError
 from stages import program
-from tests.processes import ROOT, run_group
 from tests.stages.curves import SHARDED, curve
 from tests.stages.short import run_stage
+from tests.support.processes import ROOT, run_group
 
 VAE = ROOT / "configs/vit/predictive.yaml"
 USUAL = {

@@ -10,7 +10,7 @@ from pvvae.data import held_out
 from pvvae.data.latents.batches import Demand
 from pvvae.denoiser.online_latents import FILE, OnlineConfig, OnlineLatents
 from pvvae.pretrained import box
-from tests.small_box import small_box
+from tests.support.small_box import small_box
 
 
 def test_clips_that_the_scale_is_found_from_are_decoded_by_the_workers(

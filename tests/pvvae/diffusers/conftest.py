@@ -9,7 +9,7 @@ from torch import Tensor
 from arch.interface import BackboneConfig
 from pvvae.diffusers import AutoencoderPV
 from pvvae.pretrained.vae_folder import describe
-from tests.tiny import backbone_configs, tiny_vae
+from tests.support.tiny import backbone_configs, tiny_vae
 
 MEAN, STD = 0.25, 2.0
 

@@ -17,7 +17,7 @@ from pvvae.autoencoder.tiling import Tiling
 from pvvae.diffusers import AutoencoderPV
 from pvvae.errors import ConfigError
 from tests.pvvae.diffusers.conftest import clip, made
-from tests.tiny import backbone_configs
+from tests.support.tiny import backbone_configs
 
 
 def test_it_is_a_model_with_a_config(vae):

@@ -8,7 +8,7 @@ from diffusers.configuration_utils import FrozenDict
 
 from pvvae.diffusers.config import KEYS, PipelineConfig, completed
 from pvvae.errors import ConfigError
-from tests.tiny import backbone_configs
+from tests.support.tiny import backbone_configs
 
 
 def test_entries_are_keys_and_attributes(small):

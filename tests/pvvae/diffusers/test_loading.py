@@ -16,9 +16,9 @@ from pvvae.diffusers import loading as loading_module
 from pvvae.errors import ConfigError
 from pvvae.pretrained.runs import load_vae
 from pvvae.pretrained.weight_files import CONFIG, find, index_of, name_of, pickle_of
-from tests.processes import run_python
 from tests.pvvae.diffusers.conftest import clip
 from tests.pvvae.diffusers.hub import PUSH_AND_PULL, Hub
+from tests.support.processes import run_python
 
 
 def told(folder: object, **arguments: Any) -> str:

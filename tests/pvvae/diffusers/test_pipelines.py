@@ -12,7 +12,7 @@ from pvvae.diffusers import AutoencoderPV
 from pvvae.errors import ConfigError
 from tests.pvvae.diffusers.conftest import MEAN, STD, made
 from tests.pvvae.diffusers.tiny_pipelines import CHANNELS, PIPELINES, frames, parts
-from tests.tiny import backbone_configs
+from tests.support.tiny import backbone_configs
 
 
 @pytest.mark.parametrize("name", PIPELINES)

@@ -6,7 +6,7 @@ import pytest
 
 from pvvae import distributed
 from pvvae.errors import ConfigError
-from tests.processes import run_group
+from tests.support.processes import run_group
 
 PROGRAM = """
 import torch.distributed as dist

@@ -7,9 +7,9 @@ from torch.profiler import profile
 
 from pvvae.engine import Engine, EngineConfig, step_all_or_none
 from pvvae.engine.settings import OptimizerConfig
-from tests.processes import run_group
 from tests.pvvae.engine.other_order import WAYS, norms_of_one_process
 from tests.pvvae.engine.spoilt import OPTIMIZER, SPOILT, Pair, Toy, find_out, same
+from tests.support.processes import run_group
 
 SHARDED = [(stage, precision) for stage in (1, 2, 3) for precision in ("fp32", "bf16")]
 ENGINES = [

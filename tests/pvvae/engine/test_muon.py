@@ -11,9 +11,9 @@ from torch.utils.flop_counter import FlopCounterMode
 from pvvae.engine import Engine, EngineConfig, matrices
 from pvvae.engine.matrices import Matrix, planned_holders, schedule
 from pvvae.engine.probing import first_moments
-from tests.processes import run_group
 from tests.pvvae.engine import planted
 from tests.pvvae.engine.planted import ENGINES, MUON, Planted
+from tests.support.processes import run_group
 
 FP32 = EngineConfig(precision="fp32", gradient_clipping=0.0)
 

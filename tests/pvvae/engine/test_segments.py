@@ -12,7 +12,7 @@ from pvvae.engine.segments import compile_segments
 from pvvae.engine.settings import OptimizerConfig
 from pvvae.errors import ConfigError
 from tests.pvvae.engine.stack import Stack
-from tests.tiny import discriminator_config
+from tests.support.tiny import discriminator_config
 
 
 def engine(stage: int, **config) -> Engine:

@@ -8,7 +8,7 @@ from pvvae.engine import Engine, EngineConfig, recompute
 from pvvae.engine.settings import OptimizerConfig
 from pvvae.errors import ConfigError
 from tests.pvvae.engine.stack import Stack
-from tests.tiny import discriminator_config
+from tests.support.tiny import discriminator_config
 
 OPTIMIZER = OptimizerConfig(lr=1e-2)
 

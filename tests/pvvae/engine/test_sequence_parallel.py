@@ -5,7 +5,7 @@ from math import ceil
 
 import pytest
 
-from tests.processes import run_group
+from tests.support.processes import run_group
 
 pytestmark = [pytest.mark.matrix, pytest.mark.timeout(300)]
 

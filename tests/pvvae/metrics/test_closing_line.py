@@ -12,8 +12,8 @@ from pvvae import engine
 from pvvae.files import write_text
 from pvvae.metrics.closing_line import HEADLINES, closing_line
 from pvvae.run.folder import ORIGINS, is_in_overfitting_test
-from tests.processes import ROOT
 from tests.stages.short import CONFIGS, overrides
+from tests.support.processes import ROOT
 
 Lines = list[dict[str, Any]]
 CASES: list[tuple[Lines, str]] = [

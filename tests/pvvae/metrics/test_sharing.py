@@ -5,8 +5,8 @@ from pathlib import Path
 
 import torch
 
-from tests.processes import run_group
 from tests.pvvae.metrics.sharing import CLIPS, concluded, measured
+from tests.support.processes import run_group
 
 
 def test_two_processes_and_one_big_batch_find_the_same_bits(tmp_path: Path) -> None:

@@ -19,7 +19,7 @@ from pvvae.metrics import weight_catalog, weight_loading
 from pvvae.metrics.lpips import lpips_network
 from pvvae.metrics.weight_catalog import I3D_KINETICS, LPIPS_ALEX, LPIPS_VGG, RAFT, Release
 from pvvae.metrics.weight_loading import content_digest, fetch, load, weights_digest
-from tests.web_server import Server, url
+from tests.support.web_server import Server, url
 
 
 def torchvision_state(net):

@@ -3,7 +3,7 @@
 import dataclasses
 
 from arch.cnn import CNNConfig
-from tests.tiny import backbone_configs
+from tests.support.tiny import backbone_configs
 
 
 def small() -> CNNConfig:

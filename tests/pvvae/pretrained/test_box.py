@@ -10,7 +10,7 @@ import torch
 from pvvae.errors import ConfigError
 from pvvae.pretrained import box as box_module
 from pvvae.pretrained.box import located, open_box
-from tests.small_box import CLASSES, latte, packed_vae, small_box
+from tests.support.small_box import CLASSES, latte, packed_vae, small_box
 
 
 @pytest.fixture

@@ -8,7 +8,7 @@ import torch
 from pvvae.errors import ConfigError
 from pvvae.pretrained.box import Box, open_box
 from pvvae.pretrained.box_writing import write_box
-from tests.small_box import packed_vae, small_box
+from tests.support.small_box import packed_vae, small_box
 
 
 def test_a_folder_with_something_in_it_is_left_alone(tmp_path: Path) -> None:

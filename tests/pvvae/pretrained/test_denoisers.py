@@ -11,7 +11,7 @@ from pvvae import config as codec
 from pvvae.errors import ConfigError
 from pvvae.pretrained.denoisers import check_denoiser_start, denoiser_config, start_denoiser
 from tests.launchers.conftest import toy_latte_run
-from tests.small_box import CLASSES, latte, small_box
+from tests.support.small_box import CLASSES, latte, small_box
 
 
 @pytest.fixture(scope="module")

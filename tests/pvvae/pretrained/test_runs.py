@@ -14,7 +14,7 @@ from pvvae import config as codec
 from pvvae.errors import ConfigError
 from pvvae.model import PredictiveVAE
 from pvvae.pretrained import runs as pretrained
-from tests.tiny import backbone_configs
+from tests.support.tiny import backbone_configs
 
 VIT = next(config for config in backbone_configs() if isinstance(config, ViTConfig))
 

@@ -16,7 +16,7 @@ from pvvae.pretrained.runs import load_vae
 from pvvae.pretrained.stored_facts import TRUST_VARIABLE
 from pvvae.pretrained.vae_source import check_foreign
 from tests.arch.published_wan import WAN22, theirs
-from tests.tiny import CONFIGS
+from tests.support.tiny import CONFIGS
 
 
 def full_size(version):

@@ -15,7 +15,7 @@ from pvvae.errors import ConfigError
 from pvvae.pretrained.runs import load_vae
 from pvvae.pretrained.vae_folder import CONFIG, WEIGHTS, describe
 from tests.pvvae.autoencoder.made import CONFIGS, made
-from tests.tiny import tiny_vae
+from tests.support.tiny import tiny_vae
 
 PLUGIN = """
 from arch.interface import BackboneConfig

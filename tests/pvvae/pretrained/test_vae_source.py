@@ -14,10 +14,10 @@ from pvvae.pretrained.box import located
 from pvvae.pretrained.vae_source import open_vae, peer_names, peer_of
 from stages import program
 from tests.arch.peers.tiny_diffusers import save_tiny
-from tests.hub_files import client_of, files_in, vae_files
-from tests.processes import run_python
 from tests.pvvae.diffusers.hub import Hub
-from tests.tiny import CONFIGS
+from tests.support.hub_files import client_of, files_in, vae_files
+from tests.support.processes import run_python
+from tests.support.tiny import CONFIGS
 
 FROM_HUB = """
 import os

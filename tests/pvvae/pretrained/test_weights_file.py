@@ -16,8 +16,8 @@ from pvvae.vae.config import VAETrainingConfig, build_vae
 from stages import program
 from tests.arch.layers.image_cnn import ImageCNN
 from tests.pvvae.pretrained.small_network import small
-from tests.small_box import small_box
-from tests.tiny import CONFIGS
+from tests.support.small_box import small_box
+from tests.support.tiny import CONFIGS
 
 
 def vae() -> PredictiveVAE:

@@ -8,7 +8,7 @@ import torch
 from pvvae.model import PredictiveVAE
 from pvvae.pretrained.widening import widen
 from tests.arch.published_wan import WAN22
-from tests.tiny import backbone_configs
+from tests.support.tiny import backbone_configs
 
 
 @pytest.mark.parametrize("config", [*backbone_configs(), WAN22], ids=lambda config: config.name)

@@ -15,9 +15,9 @@ from safetensors.torch import save_file
 from pvvae.errors import ConfigError
 from pvvae.files import write_atomic
 from pvvae.run import checkpoints
-from tests.network_disk import hide
-from tests.processes import run_python
-from tests.saved import save_checkpoint
+from tests.support.network_disk import hide
+from tests.support.processes import run_python
+from tests.support.saved import save_checkpoint
 
 
 def write_number(number: int) -> checkpoints.Write:
@@ -84,7 +84,7 @@ STOPPED = """
 import os, sys
 from pathlib import Path
 from pvvae.run import checkpoints
-from tests.saved import save_checkpoint
+from tests.support.saved import save_checkpoint
 
 FILES = ("open", "os.mkdir", "os.rename", "os.remove", "os.rmdir", "shutil.rmtree")
 folder = Path(sys.argv[1])

@@ -10,7 +10,7 @@ from pvvae.errors import ConfigError
 from pvvae.run.data_seen import data_named, index_digest
 from pvvae.run.resume import other_data
 from pvvae.run.run import Run, RunConfig
-from tests.web_server import url
+from tests.support.web_server import url
 
 
 @pytest.fixture

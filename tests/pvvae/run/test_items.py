@@ -10,7 +10,7 @@ from pvvae.run.items import ResumableItems
 from pvvae.run.processes import STOP_FILE_VARIABLE, Stopped
 from pvvae.run.progress import ItemProgress
 from pvvae.run.run import Run, RunConfig
-from tests.processes import run_group
+from tests.support.processes import run_group
 
 
 def take(

@@ -7,8 +7,8 @@ import pytest
 
 import stages.__main__
 from pvvae.run.processes import STOP_FILE_VARIABLE, STOPPED, Stopped, stop_asked
-from tests.processes import run_group
 from tests.stages.short import CONFIGS, overrides, run_stage
+from tests.support.processes import run_group
 
 PROGRAM = """
 import sys

@@ -13,8 +13,8 @@ from pvvae.data.video.video import write_video
 from pvvae.errors import ConfigError
 from pvvae.run import tracking
 from pvvae.run.tracking import Tracker, TrackingConfig
-from tests.processes import run_python
 from tests.pvvae.run.wandb_server import WandbServer
+from tests.support.processes import run_python
 
 
 @pytest.fixture(autouse=True)

@@ -22,9 +22,9 @@ from pvvae.training.collapse import CollapseDetector
 from pvvae.training.loop import LoopConfig, run_loop
 from pvvae.training.monitoring.alerts import UnusedLatents
 from pvvae.training.monitoring.monitor import MonitorConfig
-from tests.processes import ROOT
 from tests.pvvae.training.scripted import KilledError, Scripted
 from tests.stages.cuts import metrics
+from tests.support.processes import ROOT
 
 
 def vae(psnr):

@@ -12,9 +12,9 @@ from deepspeed.utils import groups
 from pvvae import distributed
 from pvvae.engine import start, stop
 from pvvae.run.processes import STOP_FILE_VARIABLE, Stopped
-from tests.processes import run_group
 from tests.stages.cuts import metrics
 from tests.stages.short import run_stage
+from tests.support.processes import run_group
 
 WORDS = ["loop={log_every: 3, evaluate_every: 3, checkpoint_every: 3}", "steps=4", "data.slots=2"]
 WORDS += ["objective.weight_lpips=0", "engine.precision=bf16", "engine.zero_stage=2"]

@@ -9,7 +9,7 @@ from pvvae.errors import ConfigError
 from pvvae.vae.losses import Perceptual, generator_loss, squared_error, temporal_difference
 from pvvae.vae.objective import Objective, ObjectiveConfig, frozen, sample_dropped
 from pvvae.vae.plugins.masking import most_dropped
-from tests.tiny import discriminator_config
+from tests.support.tiny import discriminator_config
 
 CPU = torch.device("cpu")
 

@@ -25,9 +25,9 @@ from pvvae.vae.plugins import (
     RegularizerConfig,
 )
 from pvvae.vae.regularized import regularized
-from tests.objective_plugins import NAMES, all_terms, member, write_small_dino
 from tests.pvvae.workflows.plan.stages import config_of
-from tests.tiny import backbone_configs, discriminator_config, tiny_vae
+from tests.support.objective_plugins import NAMES, all_terms, member, write_small_dino
+from tests.support.tiny import backbone_configs, discriminator_config, tiny_vae
 
 CPU = torch.device("cpu")
 STRIDE = Stride(4, 16)

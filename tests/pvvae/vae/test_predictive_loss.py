@@ -10,8 +10,8 @@ from arch.interop.packages import class_of_diffusers
 from pvvae.autoencoder import Autoencoder
 from pvvae.errors import ConfigError
 from pvvae.vae.predictive_loss import PredictiveLoss
-from tests.objective_plugins import OWN_LOOP
-from tests.processes import ROOT
+from tests.support.objective_plugins import OWN_LOOP
+from tests.support.processes import ROOT
 
 SMALL = {"base_dim": 4, "z_dim": 4, "num_res_blocks": 1}
 WAN22 = {"is_residual": True, "in_channels": 12, "out_channels": 12, "patch_size": 2}

@@ -9,7 +9,7 @@ from pvvae.metrics.pixel_errors import frame_psnr, prediction_error
 from pvvae.model import PredictiveVAE
 from pvvae.vae.objective import Objective, ObjectiveConfig
 from pvvae.vae.validation import HeldOut, HeldOutConfig, _nontrivial
-from tests.tiny import backbone_configs, tiny_vae
+from tests.support.tiny import backbone_configs, tiny_vae
 
 
 def looked_at(vae: PredictiveVAE, x: torch.Tensor, *, seed: int) -> dict[str, float]:

@@ -8,7 +8,7 @@ import pytest
 from launchers.cli import main
 from launchers.lab.bench.training import loop
 from launchers.lab.bench.training.toy_data import make_latents, make_shards
-from tests.processes import run_group
+from tests.support.processes import run_group
 
 
 @pytest.fixture(scope="module")

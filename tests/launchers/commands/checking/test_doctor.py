@@ -12,7 +12,7 @@ import pytest
 from launchers.cli import main
 from pvvae.metrics.weight_catalog import LPIPS_ALEX
 from tests.launchers.terminal import at_terminal
-from tests.processes import ROOT
+from tests.support.processes import ROOT
 
 
 def _json(

@@ -10,8 +10,8 @@ from arch.interface import BackboneConfig
 from pvvae.config import decode, load_plugins
 from pvvae.model import PredictiveVAE
 from tests.launchers.conftest import PLUGIN
-from tests.processes import run_pvvae
-from tests.tiny import CONFIGS
+from tests.support.processes import run_pvvae
+from tests.support.tiny import CONFIGS
 
 Page = Callable[..., str]
 WILD = PLUGIN.with_name("wild.py")

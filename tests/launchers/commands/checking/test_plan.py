@@ -9,7 +9,7 @@ import pytest
 
 from launchers import cli
 from tests.launchers.terminal import at_terminal
-from tests.tiny import CONFIGS
+from tests.support.tiny import CONFIGS
 
 SMALL = "data.buckets=[{frames: 9, height: 32, width: 32, batch: 2}]"
 ONE_FRAME = "data.buckets=[{frames: 1, height: 32, width: 32, batch: 2}]"

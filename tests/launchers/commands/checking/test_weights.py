@@ -9,7 +9,7 @@ import pytest
 from launchers.cli import main
 from pvvae.metrics import weight_catalog
 from pvvae.metrics.weight_catalog import C3D_MEAN, C3D_UCF101, LPIPS_ALEX
-from tests.processes import ROOT
+from tests.support.processes import ROOT
 
 
 @pytest.fixture(autouse=True)

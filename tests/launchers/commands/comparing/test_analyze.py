@@ -9,8 +9,8 @@ import pytest
 from launchers import cli
 from pvvae.workflows.lab.predictors.analysis import read_analyses
 from tests.releases.outcomes import unpack_outcomes
-from tests.small_box import small_box
-from tests.toy_clips import moving_pattern
+from tests.support.small_box import small_box
+from tests.support.toy_clips import moving_pattern
 
 
 @pytest.fixture(scope="module")

@@ -6,8 +6,8 @@ from launchers import cli
 from pvvae.data.video.video import write_video
 from pvvae.workflows.prepare.pack import pack
 from tests.launchers.squares import FPS, moving_squares
-from tests.processes import ROOT
-from tests.web_server import Server, url
+from tests.support.processes import ROOT
+from tests.support.web_server import Server, url
 
 
 def packed(folder: Path, frames: int) -> Path:

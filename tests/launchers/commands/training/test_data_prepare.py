@@ -12,7 +12,7 @@ from pvvae.data.schedule import Bucket
 from pvvae.data.shards.index import ShardIndex
 from pvvae.data.video.video import write_video
 from tests.launchers.squares import FPS, moving_squares
-from tests.processes import ROOT
+from tests.support.processes import ROOT
 
 
 @pytest.mark.parametrize("words", [(), ("--held-out", "2.mp4")])

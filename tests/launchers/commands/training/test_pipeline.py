@@ -18,7 +18,7 @@ from launchers.recipe.sizes import SHIPPED
 from pvvae.config import read_yaml
 from pvvae.config.overrides import dotted
 from stages import program
-from tests.tiny import CONFIGS
+from tests.support.tiny import CONFIGS
 
 PAPERS = CONFIGS / "vit/pipeline.yaml"
 ONLY_IN_THE_FILE = {"result", "commands", "sized", "variables", "without_box"}

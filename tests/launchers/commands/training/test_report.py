@@ -12,8 +12,8 @@ from pvvae import config as codec
 from pvvae.pretrained import box as box_module
 from pvvae.workflows.lab.demo import page
 from tests.pvvae.workflows.lab.demo.trained_on import trained_on
-from tests.small_box import small_box
-from tests.tiny import CONFIGS
+from tests.support.small_box import small_box
+from tests.support.tiny import CONFIGS
 
 PAGES = [
     shlex.split(line)[1:]

@@ -7,7 +7,7 @@ import pytest
 from launchers import cli
 from pvvae.workflows.lab.demo import networks
 from pvvae.workflows.lab.demo.pictures import NAMES
-from tests.small_box import small_box
+from tests.support.small_box import small_box
 
 
 def test_without_a_box_one_line_says_so_and_nothing_is_written(

@@ -8,8 +8,8 @@ import yaml
 from launchers import cli
 from pvvae.run.folder import read_config
 from tests.launchers.squares import moving_squares
-from tests.processes import run_python
 from tests.pvvae.diffusers.hub import Hub
+from tests.support.processes import run_python
 
 SEND_AND_USE = """
 import sys

@@ -16,10 +16,10 @@ from pvvae.data.video.timeline import read_timeline
 from pvvae.data.video.video import iterate_video, probe, read_video, write_video
 from pvvae.model import PredictiveVAE
 from tests.arch.small_vit import small
-from tests.corners import CORNERS, corners_of, four_corners
 from tests.launchers.conftest import run_folder
 from tests.launchers.squares import FPS, moving_squares
-from tests.processes import run_pvvae
+from tests.support.corners import CORNERS, corners_of, four_corners
+from tests.support.processes import run_pvvae
 
 COMMANDS = ("reconstruct", "predict")
 TURNED = (0, 1 << 16, 0, -(1 << 16), 0, 0, 0, 0, 1 << 30)

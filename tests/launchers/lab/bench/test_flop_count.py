@@ -4,7 +4,7 @@ from arch.interface import BackboneConfig
 from launchers.lab.bench import flop_count
 from pvvae.config import decode, read_yaml
 from pvvae.workflows.evaluate.timing.speed import flops
-from tests.tiny import CONFIGS
+from tests.support.tiny import CONFIGS
 
 
 def result(*words: str) -> dict:

@@ -8,7 +8,7 @@ from launchers.cli import parse
 from launchers.lab.gpu_checks.measurements import MODULES
 from launchers.lab.gpu_checks.runner import CHECKS, named
 from pvvae.errors import ConfigError
-from tests.processes import ROOT
+from tests.support.processes import ROOT
 
 
 def test_the_manual_lists_exactly_the_names_that_only_accepts() -> None:

@@ -3,7 +3,7 @@
 import pytest
 
 from launchers.lab.gpu_checks.ranks import judge
-from tests.processes import run_group
+from tests.support.processes import run_group
 
 SLEEPER = """
 import time

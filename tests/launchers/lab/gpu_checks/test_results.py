@@ -2,7 +2,7 @@
 
 from launchers.lab.gpu_checks.results import CheckResult, pages, read_results
 from launchers.lab.gpu_checks.runner import named
-from tests.processes import ROOT
+from tests.support.processes import ROOT
 
 PUBLISHED = ROOT / "docs/results/accelerators"
 

@@ -12,7 +12,7 @@ from launchers.lab.gpu_checks import runner as module
 from launchers.lab.gpu_checks.declarations import NOT_POSSIBLE, GpuCheck, Words
 from launchers.lab.gpu_checks.results import machine, read_results
 from launchers.lab.gpu_checks.runner import named, programs_here, run_checks
-from tests.processes import ROOT
+from tests.support.processes import ROOT
 
 KEYS = {"state", "figure", "bound", "source", "seconds", "cpu_seconds", "machine"}
 

@@ -4,7 +4,7 @@ import pytest
 
 from launchers.lab.gpu_checks.training import StageSteps, figures, largest, smaller, steps_of
 from stages import program
-from tests.processes import ROOT
+from tests.support.processes import ROOT
 
 
 def _steps(batch: int, *, peak: int = 0) -> StageSteps:

@@ -18,7 +18,7 @@ from pvvae.autoencoder.export.folder import check_installed, guide, write_graphs
 from pvvae.autoencoder.export.graphs import Graph, Size, stream, whole_clip
 from pvvae.errors import ConfigError
 from pvvae.pretrained.vae_folder import AutoencoderConfig, describe
-from tests.tiny import backbone_configs, tiny_vae
+from tests.support.tiny import backbone_configs, tiny_vae
 
 SIZE = Size(frames=17, height=16, width=32)
 CONFIGS = backbone_configs()

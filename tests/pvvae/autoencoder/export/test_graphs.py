@@ -12,7 +12,7 @@ from arch.vit import ViTConfig
 from pvvae.autoencoder.export.graphs import Graph, Size, flattened, nested, stream, whole_clip
 from pvvae.errors import ConfigError
 from tests.launchers.conftest import PLUGIN
-from tests.tiny import backbone_configs, tiny_vae
+from tests.support.tiny import backbone_configs, tiny_vae
 
 SIZE = Size(frames=17, height=32, width=48)
 CONFIGS = backbone_configs()

@@ -17,7 +17,7 @@ from pvvae.data.shards.remote import RemoteFolder
 from pvvae.data.shards.tars import Extent
 from pvvae.errors import ConfigError
 from pvvae.workflows.prepare.pack import pack
-from tests.web_server import url
+from tests.support.web_server import url
 
 
 def test_clips_of_an_address_are_those_of_its_folder_in_spite_of_trouble(shards, server):

@@ -10,7 +10,7 @@ from pvvae.data.shards.index import ShardIndex
 from pvvae.errors import ConfigError
 from pvvae.run.data_seen import index_digest
 from pvvae.workflows.prepare.pack import pack
-from tests.web_server import url
+from tests.support.web_server import url
 
 
 @pytest.fixture(params=[2**16, 1], ids=["inline", "mapped"])

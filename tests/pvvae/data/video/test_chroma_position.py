@@ -4,7 +4,7 @@ import pytest
 
 from pvvae.data.video.encoders import CONTAINERS
 from pvvae.data.video.video import read_video, write_video
-from tests.corners import centre, red_spot
+from tests.support.corners import centre, red_spot
 
 
 @pytest.mark.parametrize("ending", CONTAINERS)

@@ -7,7 +7,7 @@ from PIL import Image, ImageSequence
 from pvvae.data.video.clip_files import WRITERS
 from pvvae.data.video.video import read_video
 from pvvae.errors import ConfigError
-from tests.toy_clips import moving_pattern
+from tests.support.toy_clips import moving_pattern
 
 CLIP = moving_pattern(0, frames=5, size=50)[:, :32, :48]
 

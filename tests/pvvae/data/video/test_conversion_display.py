@@ -12,7 +12,7 @@ from pvvae.data.video.conversion import MAX_PIXELS, DisplayError, check_size, sq
 from pvvae.data.video.images import read_image
 from pvvae.data.video.video import iterate_video, read_video
 from pvvae.errors import ConfigError
-from tests.corners import CORNERS, corners_of, four_corners
+from tests.support.corners import CORNERS, corners_of, four_corners
 
 DATA = Path("tests/data")
 ONE = 1 << 16

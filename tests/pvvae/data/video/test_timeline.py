@@ -6,7 +6,7 @@ import pytest
 
 from pvvae.data.video.timeline import read_timeline
 from pvvae.data.video.video import iterate_video, probe, write_video
-from tests.corners import four_corners
+from tests.support.corners import four_corners
 
 SECONDS = tuple(map(Fraction, ("0", "1/3", "1", "5/4", "2", "5/2")))
 """Five frames, and the end of the last."""

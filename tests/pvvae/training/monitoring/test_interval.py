@@ -7,7 +7,7 @@ import torch
 
 from pvvae.training.monitoring.interval import LogInterval, Spikes, summary
 from pvvae.training.monitoring.throughput import Wait, Work
-from tests.processes import run_group
+from tests.support.processes import run_group
 
 QUIET = [1.0, 2.0, 3.0, 2.0]  # mean 2, deviation 0.5 ** 0.5
 LIMIT = fmean(QUIET) + 6.0 * pstdev(QUIET)

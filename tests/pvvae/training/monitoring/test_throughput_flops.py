@@ -10,7 +10,7 @@ from pvvae.training.monitoring.gpus import DEVICES, device_named, usable_memory
 from pvvae.training.monitoring.interval import say_attention
 from pvvae.training.monitoring.monitor import MonitorConfig
 from pvvae.training.monitoring.throughput import MicroBatchWork, Work, peak_flops
-from tests.tiny import backbone_configs, discriminator_config
+from tests.support.tiny import backbone_configs, discriminator_config
 
 
 def test_a_device_has_a_little_less_room_than_memory() -> None:

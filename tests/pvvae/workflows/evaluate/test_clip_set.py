@@ -16,7 +16,7 @@ from pvvae.errors import ConfigError
 from pvvae.workflows.evaluate import clip_set
 from pvvae.workflows.evaluate.clip_set import EvaluationClips, evaluation_clips, write_manifest
 from pvvae.workflows.prepare.pack import pack
-from tests.web_server import Server, url
+from tests.support.web_server import Server, url
 
 SHAPE = {"frames": 3, "height": 16, "width": 16}
 

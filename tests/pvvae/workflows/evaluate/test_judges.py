@@ -11,7 +11,7 @@ from pvvae.vae.plugins import FrozenFeatures
 from pvvae.workflows.evaluate.judges import Judges
 from pvvae.workflows.evaluate.reconstruction import check_inner_frames, inner_frames, interpolated
 from pvvae.workflows.lab.demo.clips import real_clip
-from tests.objective_plugins import write_small_jepa
+from tests.support.objective_plugins import write_small_jepa
 from tools.rank_judges import ranking
 
 CPU = torch.device("cpu")

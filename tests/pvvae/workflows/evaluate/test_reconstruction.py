@@ -14,7 +14,7 @@ from pvvae.model import PredictiveVAE
 from pvvae.workflows.evaluate import reconstruction as reconstruction_module
 from pvvae.workflows.evaluate.reconstruction import FRAMES, ReconstructionScorer, summarise
 from tests.pvvae.metrics.small_i3d import Features
-from tests.tiny import backbone_configs, tiny_vae
+from tests.support.tiny import backbone_configs, tiny_vae
 
 CPU = torch.device("cpu")
 

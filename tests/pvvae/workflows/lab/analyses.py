@@ -6,7 +6,7 @@ from launchers import cli
 from pvvae.workflows.lab.scenes import SceneSettings, packaged_pictures
 from pvvae.workflows.lab.scenes.shards import SceneSet, write_scenes
 from tests.releases.outcomes import unpack_outcomes
-from tests.small_box import small_box
+from tests.support.small_box import small_box
 
 SMALL = "--clips {test} --size 32x32 --frames 13 --num 4"
 COMMANDS = {

@@ -8,7 +8,7 @@ import torch
 from pvvae.pretrained.box_writing import write_box
 from pvvae.workflows.lab.scenes import SceneSettings, packaged_pictures
 from pvvae.workflows.lab.scenes.shards import SceneSet, write_scenes
-from tests.small_box import packed_vae
+from tests.support.small_box import packed_vae
 
 
 @pytest.fixture(scope="session")

@@ -8,7 +8,7 @@ import pytest
 from pvvae.errors import ConfigError
 from pvvae.workflows.evaluate.clip_set import evaluation_clips
 from pvvae.workflows.lab.data_sets import SintelClips, flow_to_cover, sintel_folder
-from tests.annotated import write_flo, write_sintel
+from tests.support.annotated import write_flo, write_sintel
 
 SCENES = {"alley_1": 11, "bamboo_2": 5, "cave_2": 4, "market_5": 5, "temple_3": 6}
 

@@ -7,7 +7,7 @@ import pytest
 
 from pvvae.errors import ConfigError
 from pvvae.workflows.lab.data_sets import TapVidClips
-from tests.annotated import tap_vid_film, write_tap_vid
+from tests.support.annotated import tap_vid_film, write_tap_vid
 
 
 def test_points_are_pixels_of_whole_frames_squeezed_to_size(tmp_path: Path) -> None:

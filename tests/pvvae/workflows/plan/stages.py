@@ -4,7 +4,7 @@ from typing import Any
 
 from pvvae.workflows.plan.stage import Stage, stage_of
 from stages import program
-from tests.tiny import CONFIGS
+from tests.support.tiny import CONFIGS
 
 
 def config_of(name: str, *overrides: str) -> Any:

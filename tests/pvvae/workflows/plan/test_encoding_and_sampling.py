@@ -16,7 +16,7 @@ from pvvae.workflows.plan.encoding_and_sampling import (
 )
 from pvvae.workflows.plan.loader import PIXELS_A_SECOND
 from pvvae.workflows.plan.plan import Machines
-from tests.tiny import backbone_configs, denoiser_config
+from tests.support.tiny import backbone_configs, denoiser_config
 
 GRID = (3, 2, 2)
 

@@ -2,7 +2,7 @@ import pytest
 
 from pvvae.workflows.plan.stage import usual_machines
 from stages import program
-from tests.tiny import CONFIGS
+from tests.support.tiny import CONFIGS
 
 
 @pytest.mark.parametrize(

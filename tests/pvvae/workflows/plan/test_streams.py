@@ -6,7 +6,7 @@ import torch
 from arch.interface import Backbone, BackboneConfig
 from pvvae.config import decode, read_yaml
 from pvvae.workflows.plan.storages import LiveStorages
-from tests.tiny import CONFIGS
+from tests.support.tiny import CONFIGS
 
 # Every operator goes through Python: half a minute each.
 pytestmark = [pytest.mark.matrix, pytest.mark.timeout(600)]

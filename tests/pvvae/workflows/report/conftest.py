@@ -14,7 +14,7 @@ from pvvae import config as codec
 from pvvae.files import write_array, write_json
 from pvvae.metrics.results import FILE, SHOWN_CLIPS_FILE, Results, Value
 from pvvae.run.run import Run, RunConfig
-from tests.tiny import CONFIGS
+from tests.support.tiny import CONFIGS
 
 FRAMES, SIDE, OBSERVED = 17, 32, 9
 TRAINING = ("image_pretrain", "predictive", "decoder_finetune", "latte")

@@ -6,7 +6,7 @@ import pytest
 
 from launchers.lab.bench.training import quality
 from pvvae.errors import ConfigError
-from tests.tiny import CONFIGS
+from tests.support.tiny import CONFIGS
 
 RIVALS = sorted((CONFIGS / "lapped/quality").glob("*.yaml"))
 

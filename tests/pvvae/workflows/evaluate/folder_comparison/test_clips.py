@@ -8,7 +8,7 @@ from pvvae.data.video.video import write_video
 from pvvae.errors import ConfigError
 from pvvae.workflows.evaluate.folder_comparison.clips import ClipSets, open_sets
 from pvvae.workflows.evaluate.folder_comparison.settings import ComparisonSettings
-from tests.toy_clips import moving_pattern
+from tests.support.toy_clips import moving_pattern
 
 
 def fill(folder: Path, names: str, *, shape: tuple[int, int, int] = (9, 16, 16)) -> Path:

@@ -21,7 +21,7 @@ from pvvae.workflows.evaluate.folder_comparison.clips import ClipMeasurer, table
 from pvvae.workflows.evaluate.folder_comparison.comparison import measure_sets
 from pvvae.workflows.evaluate.folder_comparison.settings import ComparisonSettings
 from tests.pvvae.metrics.small_c3d import write_small_c3d
-from tests.toy_clips import moving_pattern
+from tests.support.toy_clips import moving_pattern
 
 
 @pytest.fixture

@@ -13,7 +13,7 @@ from pvvae.workflows.lab.demo.networks import cast_after, cast_of
 from pvvae.workflows.lab.demo.page import demonstrate
 from pvvae.workflows.lab.demo.verdicts import in_words
 from tests.pvvae.workflows.lab.demo.trained_on import trained_on
-from tests.small_box import small_box
+from tests.support.small_box import small_box
 
 
 @pytest.fixture(scope="module")

@@ -8,7 +8,7 @@ from pvvae.pretrained.box import open_box
 from pvvae.workflows.lab.demo.clips import FRAMES
 from pvvae.workflows.lab.demo.networks import cast_of
 from pvvae.workflows.lab.demo.pictures import MOST_BYTES, NAMES, PAUSE, write_pictures
-from tests.small_box import small_box
+from tests.support.small_box import small_box
 
 
 def test_every_picture_moves_from_the_first_frame_to_the_last_and_is_small(tmp_path: Path) -> None:

@@ -11,8 +11,8 @@ from torch import Tensor
 from pvvae import config as codec
 from pvvae.data.latents.shards import channel_statistics, shard_path, write_shard, write_statistics
 from pvvae.pretrained.box import open_box
-from tests.saved import save_checkpoint
-from tests.small_box import CLASSES, backbone, latte
+from tests.support.saved import save_checkpoint
+from tests.support.small_box import CLASSES, backbone, latte
 
 
 def trained_on(box: Path, folder: Path) -> Path:

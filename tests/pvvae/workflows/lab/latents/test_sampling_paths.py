@@ -8,7 +8,7 @@ from pvvae.data.latents.metadata import LatentScale
 from pvvae.denoiser.rectified_flow import SamplerConfig
 from pvvae.workflows.lab.latents.sampling_paths import sampled_paths
 from pvvae.workflows.lab.latents.statistics import PathShape
-from tests.tiny import denoiser_config
+from tests.support.tiny import denoiser_config
 
 SAMPLER = SamplerConfig(steps=5)
 

@@ -10,8 +10,8 @@ from pvvae.workflows.lab.clips import AnalysedClips, ClipQuestion
 from pvvae.workflows.lab.prediction.analysis import analyse_prediction
 from pvvae.workflows.lab.prediction.page import films
 from pvvae.workflows.pages.film import BAR, GAP, SIDE
-from tests.small_box import small_box
-from tests.toy_clips import moving_pattern
+from tests.support.small_box import small_box
+from tests.support.toy_clips import moving_pattern
 
 
 def test_a_film_has_the_truth_each_rival_and_both_clips_of_every_vae(tmp_path: Path) -> None:

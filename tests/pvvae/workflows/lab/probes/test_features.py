@@ -9,7 +9,7 @@ from arch.interface import Stride
 from pvvae.errors import ConfigError
 from pvvae.pretrained.box_writing import write_box
 from pvvae.workflows.lab.probes.features import PixelFeatures, frames_seen, open_sources
-from tests.small_box import latte, packed_vae
+from tests.support.small_box import latte, packed_vae
 
 CLIP = torch.rand(1, 3, 17, 64, 64, generator=torch.Generator().manual_seed(0)) * 2 - 1
 

@@ -5,7 +5,7 @@ import pytest
 from launchers.studies.request import read
 from pvvae.workflows.study.analysis import analyse
 from pvvae.workflows.study.outcomes import Outcome
-from tests.tiny import CONFIGS
+from tests.support.tiny import CONFIGS
 
 
 def first_claim(name: str, *overrides: str):

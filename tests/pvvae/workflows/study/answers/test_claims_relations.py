@@ -9,7 +9,7 @@ from launchers.studies.request import read
 from pvvae.workflows.study.analysis import analyse
 from pvvae.workflows.study.answers.claims import Related, is_seen
 from pvvae.workflows.study.outcomes import Outcome
-from tests.tiny import CONFIGS
+from tests.support.tiny import CONFIGS
 
 RATIOS = ("0%", "25%", "50%", "75%", "100%")
 

@@ -4,7 +4,7 @@ from pvvae.workflows.study.analysis import analyse
 from pvvae.workflows.study.answers.learning_rates import edge_warnings
 from pvvae.workflows.study.outcomes import Outcome, RateChoice
 from pvvae.workflows.study.spec.study import read_study
-from tests.tiny import CONFIGS
+from tests.support.tiny import CONFIGS
 
 STUDY = read_study(CONFIGS / "studies/backbones.yaml")
 CNN, VIT, CNN_MOVED, VIT_MOVED = STUDY.factors["backbone"]

@@ -11,7 +11,7 @@ from pvvae.workflows.study.outcomes import Outcome, arm_name
 from pvvae.workflows.study.pages.page import write_study_page
 from pvvae.workflows.study.spec.study import read_study
 from tests.pvvae.workflows.study.made_up import QUESTION, whole_study
-from tests.tiny import CONFIGS
+from tests.support.tiny import CONFIGS
 
 FILE = CONFIGS / "studies/real_video.yaml"
 STUDY = read_study(FILE)

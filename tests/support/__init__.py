@@ -1,0 +1,1 @@
+"""What several test files share: small networks, clips, servers and simulated devices."""
