@@ -195,6 +195,7 @@ def test_a_command_of_the_readme_runs_as_it_stands(typed, world, empty, monkeypa
         for command in read_pipeline(Path(words[1]), words[2:]).commands:
             line = [*command.words, *IN_PIPELINE.get(command.words[1], [])]
             assert cli.main(line) == 0, capsys.readouterr().err
+        Path("runs/vit_base").symlink_to("lapped/cpu")  # it stands in for the tutorial's pipeline
         return
     monkeypatch.chdir(empty if named(FROM_NOTHING, words) else world)
     smaller, dry = named(SMALLER, words), named(DRY, words)

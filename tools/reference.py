@@ -19,7 +19,7 @@ import textwrap
 import types
 import typing
 from collections import Counter
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import Any, get_args, get_origin, get_type_hints
 
@@ -46,17 +46,37 @@ FILES, FOLDERS = ("CONFIG", "FILE", "IN.mp4", "OUT.mp4"), ("FOLDER", "DIR", "RUN
 """Words that stand for a path in the help of a command, by what must be there."""
 MANY = {"?": "optional", "+": "one or more", "*": "any number", 2: "two"}
 """How often a word may be given, by what argparse calls it."""
+WORTH_A_REFERENCE = 120
+"""Repeated entries with fewer characters than this are easier to read than to look up."""
 PLAIN = {str: "text", int: "whole number", float: "number", bool: "true or false"}
 """What one types for a value of a type."""
 
 
 def reference() -> str:
     """The whole file."""
-    lines = [HEAD, "## Commands", "", *_commands(cli.parser(), "pvvae")]
-    titles = _sections()
+    lines = [HEAD, "## Commands", "", *_commands(cli.parser(), "pvvae", {})]
+    titles, listed = _sections(), dict[str, list[str]]()
     for config, title in titles.items():
-        lines += ["", f"## {title}", "", *_keys(config, titles)]
+        lines += ["", f"## {title}", "", *_once(_keys(config, titles), _link(title), listed)]
     return "\n".join(lines) + "\n"
+
+
+def _once(entries: Iterable[str], place: str, listed: dict[str, list[str]]) -> list[str]:
+    """Replace the entries that an earlier place has word for word by one line that names it.
+
+    ``listed`` has the entries that each earlier place spells out, and gains those of ``place``.
+    """
+    own, references = list(entries), []
+    while listed:
+        shared = {at: [one for one in own if one in there] for at, there in listed.items()}
+        best = max(shared, key=lambda at: len("".join(shared[at])))
+        if len("".join(shared[best])) < WORTH_A_REFERENCE:
+            break
+        names = ", ".join(f"`{one.split('`')[1].split()[0]}`" for one in shared[best])
+        references.append(f"- {names}: see {best}")
+        own = [one for one in own if one not in shared[best]]
+    listed[place] = [one for one in own if one.startswith("- ")]
+    return [*own, *references]
 
 
 def _sections() -> dict[type[Any], str]:
@@ -96,14 +116,17 @@ def _link(title: str) -> str:
     return f"[{title}](#{re.sub('[`.]', '', title).lower().replace(' ', '-')})"
 
 
-def _commands(parser: argparse.ArgumentParser, name: str) -> Iterator[str]:
+def _commands(
+    parser: argparse.ArgumentParser, name: str, listed: dict[str, list[str]]
+) -> Iterator[str]:
     for action in parser._actions:
         if isinstance(action, argparse._SubParsersAction):
             summaries = {choice.dest: choice.help for choice in action._choices_actions}
             for word, inner in action.choices.items():
                 yield f"- `{name} {word}`: {summaries[word]}"
-                yield from (f"  {line}" for line in _options(inner))
-                yield from _commands(inner, f"{name} {word}")
+                options = _once(_options(inner), f"`{name} {word}`", listed)
+                yield from (f"  {line}" for line in options)
+                yield from _commands(inner, f"{name} {word}", listed)
 
 
 def _options(parser: argparse.ArgumentParser) -> Iterator[str]:
