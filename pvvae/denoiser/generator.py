@@ -171,7 +171,8 @@ class Generator(Sampleable):
             return self.own_vae(key=key)[1]
         vae, scale = open_vae(other), self.facts.scale
         if not scale.encoder and not is_run(located(self.name)):
-            scale.encoder = encoder_digest(self.own_vae(key=key)[1].backbone.encoder)
+            _, original = replace(self, decoder=None).own_vae(key=key)
+            scale.encoder = encoder_digest(original.backbone.encoder)
         check_decoder(vae, scale, key=key, name=other if isinstance(other, str) else other.name)
         return vae
 
