@@ -2,6 +2,7 @@
 
 Run: python -m tools.ball_figures box:balls data/balls_17x32/train figures.json --picture balls.webp
 
+The README's picture has --decoder box:balls_plus.
 The model is a bundled one, or a pipeline's folder with --vae FOLDER/predictive. The figures also
 have the scores of real clips with planted faults, and a test for copies of training clips.
 """
@@ -114,12 +115,14 @@ def nearer_to_training(clips: Frames, train: ShardIndex) -> NDArray[np.bool_]:
 
 def draw_picture(out: Path, vae: PredictiveVAE, clips: Frames, samples: Frames) -> None:
     """Write clips above their predictions and a frozen frame, and the samples below them."""
-    prediction = "the Transformer's prediction from five frames, where the bar is amber"
+    prediction = "The VAE sees 5 frames, then predicts (amber bar)"
     rows = {
-        "synthetic clips": list(clips),
+        "True clips": list(clips),
         prediction: [predicted(vae, clip, observed=OBSERVED) for clip in clips],
-        "the fifth frame, frozen": [repeated(clip, observed=OBSERVED) for clip in clips],
-        "Latte's samples from noise": list(samples),
+        "Baseline: the fifth frame, repeated": [
+            repeated(clip, observed=OBSERVED) for clip in clips
+        ],
+        "New clips that Latte generates from noise": list(samples),
     }
     doubled = {name: [c.repeat(2, 1).repeat(2, 2) for c in row] for name, row in rows.items()}
     write_rows(out, doubled, given={prediction: OBSERVED})
@@ -133,10 +136,12 @@ def main() -> None:
     parser.add_argument("train", type=Path, help="the clips whose latents the generator learned")
     parser.add_argument("out", type=Path, help="the JSON file to write")
     parser.add_argument("--vae", help="the VAE that predicts; default: that of the model")
+    parser.add_argument("--decoder", type=Path, help="another VAE to decode the samples with")
     parser.add_argument("--num", type=int, default=512, help="number of clips and of samples")
     parser.add_argument("--picture", type=Path, help="the WebP file to write")
     words = parser.parse_args()
-    generator, predictor = open_as_scored(words.model), words.vae or words.model
+    generator = open_as_scored(words.model, vae=words.decoder)
+    predictor = str(words.vae or words.decoder or words.model)
     vae, decoder = load_vae(Path(predictor)).float(), generator.vae().float()
     clips, samples = ball_clips(words.num, seed=SEED), generated(generator, words.num, trained=True)
     kinds = {

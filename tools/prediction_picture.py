@@ -18,9 +18,10 @@ from pvvae.pretrained.runs import load_vae
 from pvvae.pretrained.vae_source import fresh_vae
 from pvvae.workflows.evaluate.futures import predicted, repeated
 from pvvae.workflows.lab.demo.clips import FRAMES, OBSERVED
-from pvvae.workflows.lab.demo.pictures import PREDICTED, write_rows
+from pvvae.workflows.lab.demo.pictures import write_rows
 from pvvae.workflows.prepare.sample_videos import BUNNY, CITY
 
+PREDICTED = f"The VAE sees {OBSERVED} frames, then predicts (amber bar)"
 SIDE = 32
 """The side of the crops that ``size=mini`` trains on."""
 PANS = ((0.15, 0.5), (0.8, 0.45))
@@ -47,13 +48,13 @@ def draw(run: Path, out: Path) -> None:
     torch.manual_seed(0)
     untrained = fresh_vae(str(run))
     rows = {
-        "source": clips,
+        "Unseen videos, with an added pan": clips,
         PREDICTED: [predicted(trained, clip, observed=OBSERVED) for clip in clips],
-        "the last observed frame, repeated": [repeated(c, observed=OBSERVED) for c in clips],
-        "the untrained network": [predicted(untrained, c, observed=OBSERVED) for c in clips],
+        "Baseline: the last seen frame, repeated": [repeated(c, observed=OBSERVED) for c in clips],
+        "The same VAE before training": [predicted(untrained, c, observed=OBSERVED) for c in clips],
     }
     doubled = {name: [c.repeat(2, 1).repeat(2, 2) for c in row] for name, row in rows.items()}
-    write_rows(out, doubled)
+    write_rows(out, doubled, given={PREDICTED: OBSERVED})
 
 
 if __name__ == "__main__":

@@ -5,8 +5,8 @@ README.md            model card
 NAME/                a VAE, as ``Autoencoder.save_pretrained`` writes it
 NAME/                a denoiser: ``latte.json`` (network, latents, sampler) and its weights
 
-A VAE and its denoiser may share a name, and so a folder. The project has three boxes: ``models``,
-the lapped networks in ``models/lapped``, and those of the bouncing balls in ``models/toy``.
+A VAE and its denoiser may share a name, and so a folder. The project's boxes are ``models``
+and its subfolders ``lapped``, ``toy`` and ``plus``.
 Where a run's folder is asked for, ``box:NAME`` is network NAME of any of them, and
 ``hub:OWNER/NAME`` a model of the Hugging Face hub, ``hub:OWNER/NAME@REVISION`` one of its versions.
 """
@@ -46,6 +46,8 @@ LAPPED = "lapped"
 """The subfolder of ``SHIPPED`` that holds the lapped networks."""
 TOY = "toy"
 """The subfolder of ``SHIPPED`` that holds the networks trained on synthetic videos."""
+PLUS = "plus"
+"""The subfolder of ``SHIPPED`` that holds the Transformers with our head without seams."""
 PREFIX, HUB = "box:", "hub:"
 
 
@@ -161,7 +163,7 @@ def read_manifest(folder: Path) -> Manifest:
 
 def shipped_folders() -> list[Path]:
     """The project's own boxes, the lapped one first."""
-    folders = (SHIPPED / LAPPED, SHIPPED, SHIPPED / TOY)
+    folders = (SHIPPED / LAPPED, SHIPPED, SHIPPED / TOY, SHIPPED / PLUS)
     return [folder for folder in folders if folder == SHIPPED or folder.is_dir()]
 
 

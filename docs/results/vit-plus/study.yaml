@@ -25,7 +25,7 @@ stages:
     set: {vae: $decoder, predictor: $vae, controls: true, added_camera_motion: "{camera_motion}"}
   frames:
     config: docs/results/vit-plus/frames.yaml
-    set: {plugins: [tools/whole_frames.py], vae: $decoder, pca: $rebuilt/baseline}
+    set: {plugins: [tools/whole_frames.py], vae: $decoder, pca: $vae/baseline}
 factors:
   backbone:
     vit: {}

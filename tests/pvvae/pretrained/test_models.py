@@ -1,6 +1,7 @@
 """The box that comes with the project is whole, small, and said of on its card."""
 
 from itertools import islice
+from pathlib import Path
 
 import numpy as np
 import pytest
@@ -13,7 +14,7 @@ from pvvae.denoiser.generator import open_as_scored
 from pvvae.errors import ConfigError
 from pvvae.metrics.motion import flow_errors, future_flow, motion_explained
 from pvvae.metrics.per_frame import to_unit
-from pvvae.pretrained.box import LAPPED, SHIPPED, TOY, located, open_box
+from pvvae.pretrained.box import LAPPED, PLUS, SHIPPED, TOY, located, open_box
 from pvvae.toy.shapes import ball_clips
 from pvvae.workflows.evaluate.futures import moving_errors, predicted
 from pvvae.workflows.lab.demo.clips import OBSERVED, continued_clips, real_clips
@@ -96,7 +97,7 @@ def test_the_projects_box_is_whole_and_has_both_backbones_a_twin_and_their_latte
 
 
 def test_it_fits_and_its_card_has_a_row_of_each_network_with_figures():
-    others = {SHIPPED / LAPPED, SHIPPED / TOY}
+    others = {SHIPPED / LAPPED, SHIPPED / TOY, SHIPPED / PLUS}
     files = [path for path in SHIPPED.rglob("*.*") if others.isdisjoint(path.parents)]
     assert sum(path.stat().st_size for path in files) <= MOST_BYTES
     card = (SHIPPED / "README.md").read_text()
@@ -116,3 +117,16 @@ def test_the_models_of_the_balls_are_small_and_predict_and_generate():
     samples = ball_figures.clip_scores(ball_figures.generated(generator, 16, trained=True))
     assert predicted["position_error"].value <= 0.7
     assert samples["path_error"].value <= 1.0 and samples["roundness"].value >= 0.9
+
+
+@torch.no_grad()
+def test_the_new_head_decodes_the_same_latents_more_sharply_and_still_predicts():
+    assert sum(path.stat().st_size for path in (SHIPPED / PLUS).rglob("*.*")) < 6_000_000
+    generator, clips = (
+        open_as_scored("box:balls", vae=Path("box:balls_plus")),
+        ball_clips(16, seed=1),
+    )
+    old, new = (
+        ball_figures.vae_scores(generator.vae(name).float(), clips) for name in ("box:balls", None)
+    )
+    assert new["psnr"].value > old["psnr"].value + 4 and new["position_error"].value <= 0.7

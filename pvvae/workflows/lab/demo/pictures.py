@@ -29,8 +29,10 @@ MOST_BYTES = 500_000
 """The size limit of a picture. Ours: a README is also read on phones."""
 SIZES = ((2, 90), (2, 75), (2, 60), (2, 45), (1, 75), (1, 50), (1, 25))
 """Pairs of magnification and WebP quality, tried in order until the file is small enough."""
-HEAD, EDGE = 22, 8
-"""The height of a caption and the width of the margin, in pixels. Ours."""
+EDGE = 8
+"""The width of the margin, in pixels. Ours."""
+FONTS_ACROSS = 26
+"""A picture's width in units of its font size. Ours: captions then have 13 pixels on a phone."""
 COLUMNS = 5
 """The most samples in one row of a picture. Ours."""
 PREDICTED = "future predicted where the bar is amber"
@@ -100,18 +102,20 @@ def _sheet(
     ]
     frames, height, _, _ = bodies[0].shape
     width = max(body.shape[2] for body in bodies)
-    tall = len(bodies) * (HEAD + height) + EDGE
+    size = max(12, width // FONTS_ACROSS)
+    head = 7 * size // 4
+    tall = len(bodies) * (head + height) + EDGE
     sheet = np.full((frames, tall, width + 2 * EDGE, 3), 255, np.uint8)
-    tops = [number * (HEAD + height) for number in range(len(bodies))]
+    tops = [number * (head + height) for number in range(len(bodies))]
     for top, body in zip(tops, bodies, strict=True):
-        sheet[:, top + HEAD : top + HEAD + height, EDGE : EDGE + body.shape[2]] = body
-    font = ImageFont.load_default(size=12)
+        sheet[:, top + head : top + head + height, EDGE : EDGE + body.shape[2]] = body
+    font = ImageFont.load_default(size=size)
     pictures = []
     for frame in sheet:
         picture = Image.fromarray(frame)
         draw = ImageDraw.Draw(picture)
         for top, name in zip(tops, rows, strict=True):
-            draw.text((EDGE, top + 3), name, fill=film.OBSERVED, font=font)
+            draw.text((EDGE, top + size // 3), name, fill="black", font=font)
         pictures.append(picture)
     return [*pictures, *[pictures[-1]] * PAUSE]
 
