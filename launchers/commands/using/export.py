@@ -171,7 +171,7 @@ def _export(arguments: argparse.Namespace) -> int:
     from pvvae.run.folder import is_run, run_of
 
     source = arguments.run = model_folder(arguments.run)
-    if run_of(source) != source:
+    if run_of(source) == source.parent.parent != source:  # an abandoned step keeps its own path
         arguments.run, arguments.step = run_of(source), checkpoint_of(source, arguments.step).step
     if holds_runs(source) and not _asks_for_generator(arguments):
         arguments.run = scored_vae(source)
@@ -266,14 +266,14 @@ def _weights(arguments: argparse.Namespace, *, generates: bool) -> int:
     from pvvae.pretrained.runs import checkpoint_of, vae_config
     from pvvae.pretrained.scored_runs import holds_runs, scored_generator
     from pvvae.pretrained.stored_facts import WeightFacts, network_metadata, prediction_metadata
-    from pvvae.run.folder import is_run
+    from pvvae.run.folder import is_run, run_of
     from pvvae.vae.predictor import prediction_facts
 
     run, out = arguments.run, arguments.out
     if holds_runs(run):
         scored = scored_generator(run)
         run, arguments.no_average = scored.latte, arguments.no_average or not scored.average
-    if generates and not is_run(run):
+    if generates and not is_run(run_of(run)):
         raise ConfigError(
             f"{run}: has no checkpoints; export it to a folder, with --format diffusers"
         )
@@ -284,7 +284,7 @@ def _weights(arguments: argparse.Namespace, *, generates: bool) -> int:
     check_ending(out, ".safetensors", what="a file of weights")  # by which stages know it
     weights = read_network(found.folder, name, average=not arguments.no_average)
     if name != NEVER_AVERAGED and not arguments.no_average:
-        say_if_young(run, found.step, remedy="--no-average writes those of the last step")
+        say_if_young(run_of(run), found.step, remedy="--no-average writes those of the last step")
     metadata = file_metadata(weight_facts(run) if name == "vae" else WeightFacts())
     if name == "vae":
         metadata |= network_metadata(*vae_config(run)) | prediction_metadata(prediction_facts(run))

@@ -79,6 +79,11 @@ def _push(arguments: argparse.Namespace) -> int:
     from pvvae.run.folder import run_of
 
     if (run := run_of(arguments.run)) != arguments.run:
+        if run != arguments.run.parent.parent:
+            raise ConfigError(
+                f"{arguments.run}: was abandoned, so its run's model card would be wrong; write "
+                "it with `pvvae export`, and upload that with `hf upload`"
+            )
         arguments.run, arguments.step = run, checkpoint_of(arguments.run, arguments.step).step
     repo = arguments.repo
     _check_hub_id(repo)

@@ -413,7 +413,7 @@ def _row(
             raise  # the option is at fault, and not this video
         return {"error": printable(str(error))}
     found = of_video(scores.watcher)
-    notes = [*(found.sentences if found.facts["findings"] else ()), scores.caveat]
+    notes = [*found.sentences[: len(found.facts["findings"])], scores.caveat]
     return {
         "psnr": round(fmean(scores.psnrs), 3),
         "worst_frame_psnr": round(min(scores.psnrs), 3),

@@ -19,8 +19,10 @@ from pvvae.data.schedule import Bucket
 from pvvae.data.video.pixels import to_uint8
 from pvvae.data.video.video import probe, read_video, write_video
 from pvvae.errors import ConfigError
+from pvvae.run.folder import read_config
 from pvvae.toy.shapes import ball_clips
 from pvvae.workflows.prepare.pack import pack
+from tests.launchers.conftest import run_folder
 from tests.support.corners import centre, red_spot
 from tests.support.processes import ROOT
 
@@ -130,6 +132,27 @@ def test_a_folder_with_the_former_chroma_gets_a_lost_shard_back_as_it_was():
         == [before]
         != [new.read_bytes()]
     )
+
+
+@pytest.mark.parametrize("words", ["out.safetensors", "out --format pretrained"])
+def test_an_abandoned_checkpoint_is_exported_and_not_the_later_one_of_its_step(
+    words, vae_run, told
+):
+    vae = Autoencoder.from_run(vae_run)
+    weights = {name: weight + 1 for name, weight in vae.vae.state_dict().items()}
+    other = run_folder(Path("other"), read_config(vae_run), {"vae": weights})
+    (step,) = (other / "checkpoints").rename(vae_run / "checkpoints/abandoned_1").glob("step_*")
+    assert cli.main(["export", str(step), *words.split()]) == 0
+    exported = Autoencoder.from_pretrained(words.split()[0])
+    torch.testing.assert_close(exported.vae.state_dict(), weights)
+    assert "was abandoned" in told("push", step, "someone/vae", "--dry-run")
+
+
+def test_an_abandoned_denoiser_is_exported(latte_run):
+    (step,) = latte_run.glob("checkpoints/step_*")
+    step.with_name("abandoned_1").mkdir()
+    step = step.rename(step.with_name("abandoned_1") / step.name)
+    assert [cli.main(["export", str(step), out]) for out in ("out", "out.safetensors")] == [0, 0]
 
 
 def test_a_study_gives_latex_and_plots_from_any_working_folder(monkeypatch):
