@@ -162,6 +162,8 @@ def _read(source: object) -> Mapping[str, Any]:
             RecursionError,
         ):  # YAML allows the comments and commas that DeepSpeed does
             source = read_config_file(path)
+            if not source:
+                raise ConfigError(f"{DEEPSPEED_KEY}: {path}: is empty; save it again") from None
     if not isinstance(source, Mapping | None):
         raise ConfigError(
             f"{DEEPSPEED_KEY}: must be a JSON file with one object, got {quoted(source)}"
@@ -193,7 +195,7 @@ def _translated(path: str, value: Any) -> dict[str, Any]:
     if path in OURS:
         key, values = OURS[path]
         if values is None:
-            return {key: value}
+            return {key: _as_type(value, int if key.endswith("_elements") else None)}
         if (value := value.lower() if isinstance(value, str) else value) not in list(values):
             raise ValueError(f"must be {' or '.join(map(json.dumps, values))}; our key is {key}")
         return {key: values[value]}

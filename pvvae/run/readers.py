@@ -7,7 +7,7 @@ when that input is moved aside, and lapses when its reader is deleted or made fr
 """
 
 import os
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from contextlib import suppress
 from pathlib import Path
 
@@ -21,13 +21,14 @@ from pvvae.run.fingerprints import (
     digest_of,
     fingerprint,
     home_of,
+    path_in_run,
     peek_config,
     project_of,
     recorded,
     replaced_versions,
 )
 from pvvae.run.folder import abandoned_folders, checkpoint_folders, is_finished, is_run, run_of
-from pvvae.run.inputs import inputs_of
+from pvvae.run.inputs import changed_inputs, inputs_of
 
 READERS = ".readers"
 """The folder beside runs that holds the notes of their readers."""
@@ -108,6 +109,23 @@ def is_needed(checkpoint: Path) -> bool:
         )
     except (ConfigError, OSError):
         return True
+
+
+def export_readers(export: Path, runs: Iterable[Path]) -> list[Path]:
+    """Those of ``runs`` that need an export as it is now. Exports get no notes."""
+    found = []
+    for run in runs:
+        with suppress(ConfigError, OSError):
+            plain = peek_config(run)
+            keys = {
+                key
+                for key, one in inputs_of(plain, run=run).items()
+                if path_in_run(run, one.name).resolve().is_relative_to(export.resolve())
+            }
+            lasts = interface_of(plain, run).output in ("latents", "denoiser")
+            if keys and (lasts or not is_finished(run)):
+                found += [run] if keys - {one.key for one in changed_inputs(run)} else []
+    return found
 
 
 def is_borrowed(run: Path) -> bool:

@@ -184,7 +184,7 @@ def _working_folder(arguments: argparse.Namespace, folder: Path | None) -> Path 
             file = config_named(str(arguments.file))
             asked = read(file, arguments.overrides, seeds=arguments.seeds, only=arguments.only)
             if asked.is_begun and (folder is None or asked.folder.samefile(folder)):
-                return home
+                return Path(home)
     return None
 
 

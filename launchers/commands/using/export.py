@@ -1,9 +1,11 @@
 """``pvvae export``: a trained network for use elsewhere."""
 
 import argparse
+import shutil
 import sys
 from collections.abc import Iterator
 from contextlib import contextmanager
+from itertools import count
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -197,6 +199,8 @@ def _export(arguments: argparse.Namespace) -> int:
         overwrite=arguments.overwrite or _is_unfinished(arguments.out, generates=generates),
         whole=arguments.format not in ("safetensors", "wan"),
     )
+    if arguments.overwrite and arguments.out.exists():
+        _keep_if_needed(arguments.out)
     if arguments.format == "safetensors":
         return _weights(arguments, generates=generates)
     check_generator_options(arguments, generates=generates)
@@ -208,6 +212,22 @@ def _export(arguments: argparse.Namespace) -> int:
         if generates:
             return _pipeline(arguments)
         return _backbone(arguments) if arguments.format == "diffusers" else _pretrained(arguments)
+
+
+def _keep_if_needed(out: Path) -> None:
+    """Copy an export aside before it is overwritten, if a run below ./runs still needs it."""
+    from pvvae.pretrained.vae_folder import is_published
+    from pvvae.run.folder import find_below
+    from pvvae.run.readers import export_readers
+
+    if not (Path("runs").is_dir() and (is_published(out) or is_published(out / "vae"))):
+        return
+    runs = (path.parent for path in find_below(Path("runs"), "config.yaml"))
+    if readers := export_readers(out, runs):
+        names = (out.resolve().with_name(f"{out.stem}-replaced-{n}{out.suffix}") for n in count(1))
+        kept = next(name for name in names if not name.exists())
+        (shutil.copytree if out.is_dir() else shutil.copyfile)(out, kept)
+        print(f"{out}: {readers[0]} needs its former weights, so they are kept as {kept}")
 
 
 def _asks_for_generator(a: argparse.Namespace) -> bool:

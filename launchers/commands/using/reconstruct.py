@@ -63,7 +63,7 @@ class _Scores:
     watcher: "ArtefactWatcher"
     psnrs: list[float] = field(default_factory=list)
     ssims: list[float] = field(default_factory=list)
-    caveat: str = ""
+    caveat: str | None = None
 
 
 def add(commands: "Commands") -> None:
@@ -413,7 +413,7 @@ def _row(
             raise  # the option is at fault, and not this video
         return {"error": printable(str(error))}
     found = of_video(scores.watcher)
-    notes = [*found.sentences[: len(found.facts["findings"])], scores.caveat]
+    notes = [*found.sentences[: len(found.facts["findings"])], scores.caveat or ""]
     return {
         "psnr": round(fmean(scores.psnrs), 3),
         "worst_frame_psnr": round(min(scores.psnrs), 3),

@@ -8,7 +8,7 @@ import pytest
 from launchers.jobs.command import StageCommand, read_command
 from launchers.pipelines.pipeline import read_pipeline
 from launchers.studies.request import read
-from pvvae.config.deepspeed_file import PASSED, ZERO
+from pvvae.config.deepspeed_file import PASSED, ZERO, deepspeed_keys
 from pvvae.config.overrides import apply_values, dotted
 from pvvae.errors import ConfigError
 from stages import program
@@ -122,3 +122,11 @@ def test_settings_that_are_passed_on_change_no_loss_and_resume_without_them(shar
             assert curve(Path(run), name) == pytest.approx(curve(Path("plain"), name), rel=1e-3), (
                 run
             )
+
+
+def test_a_trailing_comma_changes_no_number_and_an_empty_file_is_refused(tmp_path):
+    (path := tmp_path / "ds.json").write_text('{"zero_optimization": {"reduce_bucket_size": 5e8,}}')
+    assert deepspeed_keys(str(path), has_discriminator=False) == {"engine.bucket_elements": 5e8}
+    path.write_text("")
+    with pytest.raises(ConfigError, match="is empty"):
+        deepspeed_keys(str(path), has_discriminator=False)

@@ -123,3 +123,15 @@ def test_no_sequence_of_commands_loses_a_model_or_latents(seed, shards, group, t
         with chdir(home):
             getattr(projects, kind)()
     projects.assert_all_load()
+
+
+def test_an_export_that_latents_need_is_kept_once_when_it_is_overwritten(shards, tmp_path, group):
+    words = ["vae", "--format", "pretrained", "--overwrite"]
+    with chdir(tmp_path):
+        assert cli.main(["export", "box:balls_plus", *words]) == 0
+        clips = {"train": str(shards / "train"), "held_out": None, "num": 2, "workers": 0}
+        run_stage(stage="extract_latents", run="runs/latents", vae="vae", **clips, **CLIP)
+        assert [cli.main(["export", "box:vit", *words]) for _ in range(2)] == [0, 0]
+        (kept,) = Path().glob("vae-replaced-*")
+        stored = StoredLatents("runs/latents", vae=kept)
+        assert stored.decode(torch.zeros(1, *stored.shape)).shape == (1, 3, 5, 16, 16)
