@@ -41,6 +41,8 @@ setup(
         "matplotlib>=3.6",
         "numpy>=1.23.2",
         "opencv-python-headless>=4.5.5",  # optical flow (pvvae analyze)
+        # Older builds fail with NumPy 2, and Python 3.13 has no NumPy 1.
+        "opencv-python-headless>=4.10.0.84; python_version >= '3.13'",
         "packaging>=20",
         "pillow>=11.3",  # reads AVIF
         "safetensors>=0.4.3",  # reads one row of a tensor
