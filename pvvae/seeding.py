@@ -5,6 +5,10 @@ numbers whether or not step 999 ran in this process.
 """
 
 import hashlib
+import random
+from collections.abc import Iterator
+from contextlib import contextmanager
+from typing import Any
 
 import numpy as np
 import torch
@@ -28,7 +32,30 @@ def numpy_generator(*parts: int | str) -> np.random.Generator:
 
 
 def seed_layers(*parts: int | str) -> None:
-    """Seed torch's global generators, from which dropout and a plain ``torch.randn`` draw."""
+    """Seed the global generators of torch, Python and NumPy, from which layers may draw."""
     torch.default_generator.manual_seed(seed := key("layers", *parts))
     for generator in torch.cuda.default_generators:
         generator.manual_seed(seed)
+    random.seed(seed)
+    np.random.seed(seed % 2**32)
+
+
+def host_state() -> tuple[Any, Any]:
+    """The state of Python's and NumPy's global generators."""
+    return random.getstate(), np.random.get_state()
+
+
+@contextmanager
+def drawing_from(state: tuple[Any, Any]) -> Iterator[None]:
+    """Run a block from a :func:`host_state`, and leave those generators as they were before it."""
+
+    def put(python: Any, numpy: Any) -> None:
+        random.setstate(python)
+        np.random.set_state(numpy)
+
+    before = host_state()
+    put(*state)
+    try:
+        yield
+    finally:
+        put(*before)

@@ -1,9 +1,11 @@
 """A check of a network against the rules of training, and against what it declares."""
 
 import itertools
+import random
 from collections.abc import Iterator, Sequence
 from typing import Any
 
+import numpy as np
 import torch
 from torch import Tensor
 
@@ -19,11 +21,16 @@ from arch.interface import (
     Text,
     update_statistics,
 )
+from pvvae import seeding
 from pvvae.engine import recompute
+from pvvae.engine.buffers import hold_state_in_buffers
+from pvvae.errors import ConfigError
 
 __all__ = ["check_network"]
 
 NetworkConfig = BackboneConfig | DenoiserConfig | DiscriminatorConfig
+DRAWS = 32
+"""Passes in which skipped blocks are looked for. Ours: a rate of 0.1 shows in 97% of checks."""
 
 
 def check_network(config: NetworkConfig, *, tolerance: float = 1e-5, side: int = 32) -> None:
@@ -38,9 +45,10 @@ def check_network(config: NetworkConfig, *, tolerance: float = 1e-5, side: int =
         AssertionError: with a line for each rule that the network breaks.
     """
     check = _Check(config, tolerance, side)
-    with torch.random.fork_rng(devices=[]):
-        found = [*check.state(), *check.segments()]
-        if isinstance(network := check.built().eval(), Backbone) and not found:
+    gpus = range(len(torch.cuda.default_generators))  # none, unless CUDA has started
+    with torch.random.fork_rng(devices=gpus), seeding.drawing_from(seeding.host_state()):
+        found = [*check.storage()] or [*check.state(), *check.segments(), *check.gradients()]
+        if not found and isinstance(network := check.built().eval(), Backbone):
             with torch.no_grad():
                 for subject in (check.shapes, check.causality, check.streaming):
                     found = found or list(subject(network))  # each builds on the one before
@@ -77,6 +85,7 @@ class _Check:
         """The network with slightly moved weights, so that branches which start at zero count."""
         torch.default_generator.manual_seed(0)
         network = self._config.build()
+        hold_state_in_buffers(network, frozen=None)
         for parameter in network.parameters():
             parameter.data.add_(0.02 * torch.randn_like(parameter))
         return network
@@ -87,7 +96,7 @@ class _Check:
         return all(a.shape == b.shape and torch.allclose(a, b, **limits) for a, b in pairs)
 
     def _run(self, network: Network, *, data: int = 1, seed: int = 0) -> list[Tensor]:
-        torch.default_generator.manual_seed(seed)
+        seeding.seed_layers(seed)
         if isinstance(network, Backbone):
             posterior = network.encode(_clip(network, 3, seed=data))
             return [*_moments(posterior), network.decode(posterior.mean)]
@@ -105,8 +114,47 @@ class _Check:
         return [k for k, v in one.state_dict().items() if not self._same([v], [theirs[k]])]
 
     @torch.no_grad()
+    def storage(self) -> Iterator[str]:
+        """A checkpoint of the network fits a newly built one."""
+        try:
+            new, trained = self.built().state_dict(), self.built().train()
+        except ConfigError as error:
+            yield str(error)
+            return
+        self._run(trained)
+        for name, value in trained.state_dict().items():
+            if name not in new or new[name].shape != value.shape:
+                yield f"{name} gets its shape only in training; register it with that shape"
+
+    def gradients(self) -> Iterator[str]:
+        """No random draw leaves a parameter out of a pass, since ZeRO waits for all gradients."""
+        network, reached = self.built().train(), []
+        for seed in range(DRAWS if self._draws(network) else 0):
+            network.zero_grad()
+            with torch.enable_grad():
+                torch.autograd.backward(sum(one.sum() for one in self._run(network, seed=seed)))
+            reached.append({name for name, p in network.named_parameters() if p.grad is not None})
+        if reached and (skipped := set.union(*reached) - set.intersection(*reached)):
+            yield (
+                f"{min(skipped)} takes part in only some passes; multiply its block's output by 0 "
+                "instead of skipping it"
+            )
+
+    @torch.no_grad()
+    def _draws(self, network: Network) -> bool:
+        """Whether a pass draws any random number from the global generators."""
+
+        def following() -> tuple[float, ...]:
+            return torch.rand(()).item(), random.random(), np.random.rand()
+
+        seeding.seed_layers(0)
+        untouched = following()
+        self._run(network)
+        return following() != untouched
+
+    @torch.no_grad()
     def state(self) -> Iterator[str]:
-        """Randomness follows torch's seed, and all state is stored and equal on all processes."""
+        """Randomness follows the seed, and all state is stored and equal on all processes."""
         one, other = self.built().eval(), self.built().train()
         if changed := self._changed(one, other):
             yield f"{changed[0]} does not follow torch's seed; initialise it with torch's generator"
@@ -122,7 +170,7 @@ class _Check:
             return
         with LayerState(other).kept():
             if not self._same(self._run(one.train()), self._run(other)):
-                yield "training does not follow torch's seed; draw random numbers only from torch"
+                yield "training does not follow the seed; draw only from the global generators"
         self._run(other, data=2)
         if changed := self._changed(one, other):
             yield (

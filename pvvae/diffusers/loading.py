@@ -19,7 +19,7 @@ from pvvae.diffusers.config import KEYS
 from pvvae.errors import ConfigError, one_line, shown
 from pvvae.pretrained import weight_files
 from pvvae.pretrained.vae_folder import STAMP, hub_errors, is_other_format, read_published_config
-from pvvae.pretrained.weight_files import check_finite, fill, placing
+from pvvae.pretrained.weight_files import check_finite, fill, placing, untied
 
 HUB = frozenset({"cache_dir", "force_download", "local_files_only", "token"})
 """Arguments of ``from_pretrained`` that control the download."""
@@ -197,7 +197,12 @@ class PublishedModel(Autoencoder, ModelMixin):  # type: ignore[misc]
             warnings.warn("safe_serialization: weights are safetensors all the same", stacklevel=2)
         folder = Path(_first_argument(save_directory, folder))
         check_finite(self.state_dict(), where=str(folder))
-        write = super(Autoencoder, self).save_pretrained
+        save = super(Autoencoder, self).save_pretrained
+
+        def write(place: str, **options: Any) -> None:
+            with self.register_state_dict_post_hook(lambda _, held, *__: held.update(untied(held))):
+                save(place, **options)
+
         sizes = {"variant": variant, "max_shard_size": max_shard_size}
         with placing(folder, variant=variant) as partial:
             self._write_code(folder)

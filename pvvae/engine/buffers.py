@@ -12,19 +12,60 @@ from torch.nn.utils.parametrizations import _SpectralNorm
 from torch.nn.utils.spectral_norm import SpectralNorm
 from torch.nn.utils.weight_norm import WeightNorm
 
-from arch.interface import LayerState, Sums, update_statistics
+from arch.interface import Buffers, LayerState, Sums, update_statistics
 from pvvae import distributed, seeding
+from pvvae.errors import ConfigError
 from pvvae.run.progress import say
+
+WATCHED_STEPS = 3
+"""The first steps of a process, in which state that cannot be saved is looked for. Ours: a cache
+seldom takes a new value at each of three steps, and a counter or a moving average always does."""
+
+
+def hold_state_in_buffers(network: nn.Module, *, frozen: nn.Module | None) -> Buffers:
+    """Turn the parameters that a layer may update by itself into buffers, and return those.
+
+    Such parameters have no gradient, as in many EMA code books. ZeRO would lose their changes.
+    Those of torch's own layers, except embeddings, belong to frozen networks, and stay sharded.
+
+    Raises:
+        ConfigError: if a layer has extra state, which no checkpoint holds.
+    """
+    made: Buffers = {}
+    resting = set() if frozen is None else set(frozen.modules())
+    for name, module in network.named_modules():
+        if type(module).get_extra_state is not nn.Module.get_extra_state:
+            raise ConfigError(
+                f"{name or type(module).__name__}: checkpoints cannot hold what get_extra_state "
+                "returns; keep that state in buffers (docs/layers.md)"
+            )
+        is_custom = _package(module) not in ("torch", "pvvae") or isinstance(module, nn.Embedding)
+        if not is_custom or not module.training or module in resting:
+            continue
+        for key, parameter in list(module.named_parameters(recurse=False)):
+            if not parameter.requires_grad:
+                delattr(module, key)
+                made[module, key] = parameter.detach()
+                module.register_buffer(key, made[module, key])
+    return made
 
 
 class TrainingState(LayerState):
     """Updates running statistics once a step, and undoes what a skipped step did to buffers."""
 
-    def __init__(self, network: nn.Module, *, dtype: torch.dtype, sp_size: int) -> None:
-        """Take over a network that DeepSpeed has wrapped."""
+    def __init__(
+        self,
+        network: nn.Module,
+        *,
+        dtype: torch.dtype,
+        sp_size: int,
+        former_parameters: Buffers,
+        frozen: nn.Module | None,
+    ) -> None:
+        """Take over a network that DeepSpeed has wrapped, and put ``frozen`` in evaluation mode."""
         super().__init__(network)
         self._network, self._sp_size = network, sp_size
-        self._initial, self._said, self._has_stepped = self.copy(), False, False
+        self._initial, self._said, self._steps = self.copy(), False, 0
         self._spectral = [key for key in self.names if _is_power_iteration(*key)]
         for module in network.modules():
             if hasattr(module, "whole_clips"):  # ZeRO 3 gathers weights only around `forward`
@@ -35,9 +76,12 @@ class TrainingState(LayerState):
         # DeepSpeed casts only parameters, but these layers need one type for all their tensors.
         for key, value in self.buffers().items():
             if value.is_floating_point() and (
-                key in self._spectral or isinstance(key[0], _NormBase)
+                key in self._spectral or key in former_parameters or isinstance(key[0], _NormBase)
             ):
                 self.put({key: value.to(dtype)})
+        if frozen is not None:
+            frozen.eval()
+        self._unsaved = {name: [value] for name, value in _unsaved_values(network).items()}
         self.begin_step()
 
     def begin_step(self) -> None:
@@ -63,10 +107,33 @@ class TrainingState(LayerState):
             update_statistics(self._network, total if applied else lambda sums: {})
         if not applied:  # the buffers may have taken up values that are not finite
             self.put(self._before)
-        elif not self._has_stepped:
-            self._has_stepped = True
+        elif self._steps < WATCHED_STEPS:
+            self._steps += 1
+            self._check_shapes()
+            self._watch_unsaved()
             self.say_if_apart()
         self.begin_step()
+
+    def _check_shapes(self) -> None:
+        """Refuse a buffer that a newly built network could not load."""
+        now = LayerState(self._network)
+        for key, value in now.buffers().items():
+            if key not in self._initial or value.shape != self._initial[key].shape:
+                raise ConfigError(
+                    f"the buffer {now.names[key]} gets its shape only in training, so checkpoints "
+                    f"could not be loaded; register it with the shape {tuple(value.shape)}"
+                )
+
+    def _watch_unsaved(self) -> None:
+        """Warn of a value outside the checkpoint that has changed at every watched step."""
+        now = _unsaved_values(self._network) if self._unsaved else {}
+        for name, seen in self._unsaved.items():
+            seen.append(now.get(name, seen[-1]))
+        if moving := [k for k, seen in self._unsaved.items() if len(set(seen)) > WATCHED_STEPS]:
+            say(
+                f"warning: {moving[0]} changes in training, but checkpoints and exports lack those "
+                "changes; if the network reads it, make it a persistent buffer (docs/layers.md)"
+            )
 
     def unchanged(self) -> dict[str, Tensor]:
         """By name, the buffers that still have their initial values, in their initial precision."""
@@ -112,6 +179,35 @@ class TrainingState(LayerState):
                 module.training = training
 
 
+def _package(module: nn.Module) -> str:
+    return type(module).__module__.partition(".")[0]
+
+
+def _unsaved_values(network: nn.Module) -> dict[str, str]:
+    """By name, a checksum of each number or tensor whose changes no checkpoint would hold."""
+    found: dict[str, object] = {}
+    for prefix, module in network.named_modules():
+        if not module.training or _package(module) in ("arch", "pvvae"):
+            continue
+        own: dict[str, object] = {
+            key: value
+            for key, value in module.named_parameters(recurse=False)
+            if not value.requires_grad
+        }
+        if _package(module) != "torch":
+            own |= vars(module) | {
+                k: module._buffers[k] for k in module._non_persistent_buffers_set
+            }
+        found |= {f"{prefix}.{key}".lstrip("."): value for key, value in own.items()}
+    sums = {
+        name: _checksum(value).item()
+        for name, value in found.items()
+        if isinstance(value, Tensor) and not (value.requires_grad or value.is_sparse)
+    }
+    # As text, one NaN equals another.
+    return {k: repr(v) for k, v in (found | sums).items() if isinstance(v, int | float)}
+
+
 def _is_power_iteration(module: nn.Module, name: str) -> bool:
     hooks = (one for one in module._forward_pre_hooks.values() if isinstance(one, SpectralNorm))
     return isinstance(module, _SpectralNorm) or any(name[:-2] == hook.name for hook in hooks)
@@ -120,7 +216,7 @@ def _is_power_iteration(module: nn.Module, name: str) -> bool:
 def _checksum(value: Tensor) -> Tensor:
     """A weighted sum, since counts that differ may have the same plain one."""
     weights = torch.arange(value.numel(), device=value.device, dtype=torch.float64).cos()
-    return (value.detach().flatten().double() * weights).sum()
+    return (value.detach().flatten().real.double() * weights).sum()
 
 
 def _over_processes(sums: Sums, *, sp_size: int) -> Sums:

@@ -12,7 +12,7 @@ from deepspeed.utils import safe_get_full_fp32_param
 from torch import Tensor, nn
 
 from pvvae import distributed
-from pvvae.engine.buffers import TrainingState
+from pvvae.engine.buffers import TrainingState, hold_state_in_buffers
 from pvvae.engine.gradients import Gradients, OrderedReduction
 from pvvae.engine.processes import deepspeed_engine
 from pvvae.engine.segments import channels_first, compile_segments, leave_hooks_out, recompute
@@ -44,6 +44,7 @@ class Engine:
         optimizer: OptimizerConfig,
         accumulation: int,
         sp_size: int = 1,
+        frozen: nn.Module | None = None,
     ) -> None:
         """Shard ``network``; only parameters that require gradients now are trained.
 
@@ -53,11 +54,13 @@ class Engine:
             optimizer: the optimizer's name and hyperparameters.
             accumulation: backward passes per step on this process.
             sp_size: the number of processes that share each clip.
+            frozen: a part of the network that does not train, and runs in evaluation mode.
 
         Raises:
-            ConfigError: if the GPU does not support the precision.
+            ConfigError: if the GPU lacks the precision, or a layer's state cannot be saved.
         """
         check_precision(config)
+        former = hold_state_in_buffers(network, frozen=frozen)
         trainable = [p for p in network.parameters() if p.requires_grad]
         settings = deepspeed_settings(
             config,
@@ -82,7 +85,9 @@ class Engine:
         # ZeRO 0 clips in _step, where the norm is known; DeepSpeed would compute it again.
         self._engine.clip_fp32_gradients = lambda: None
         in_order.attach(self._engine, self._optimizer)
-        self.state = TrainingState(network, dtype=self.dtype, sp_size=sp_size)
+        self.state = TrainingState(
+            network, dtype=self.dtype, sp_size=sp_size, former_parameters=former, frozen=frozen
+        )
         """The network's buffers and running statistics."""
         if config.compile and config.zero_stage == 3:
             leave_hooks_out(network)
@@ -122,7 +127,17 @@ class Engine:
 
     def __call__(self, *inputs: Any) -> Any:
         """Run the network's forward pass through DeepSpeed."""
-        return self._engine(*inputs)
+        try:
+            return self._engine(*inputs)
+        except RuntimeError as error:
+            named = self.network.named_buffers()
+            wide = [name for name, one in named if one.dtype == torch.float32 != self.dtype]
+            if wide and "type" in str(error):
+                error.add_note(
+                    f"Buffers such as {wide[0]} stay in float32 under bf16; if one caused this, "
+                    "use it as buffer.to(x.dtype)."
+                )
+            raise
 
     def backward(self, loss: Tensor) -> None:
         """Accumulate gradients; the last of ``accumulation`` calls reduces them over processes.

@@ -10,8 +10,13 @@ from torch import Tensor, nn
 
 from pvvae import distributed
 from pvvae.engine.settings import overridden
+from pvvae.errors import ConfigError
 
 Reduce = Callable[..., None]
+
+
+class UnusedParametersError(ConfigError, RuntimeError):
+    """A backward pass did not reach some of the trained parameters."""
 
 
 class OrderedReduction:
@@ -76,10 +81,11 @@ class OrderedReduction:
         self._waiting.clear()
         self._next = 0
         if missing:
-            raise RuntimeError(
+            raise UnusedParametersError(
                 f"{len(missing)} trained parameters had no part in the loss: "
                 f"{', '.join(missing[:8])}. Under ZeRO each must have one, on every process and "
-                "at every step; freeze them, or let them in with weight 0"
+                "at every step; freeze them, or multiply their block's output by 0 instead of "
+                "skipping it"
             )
 
 

@@ -14,6 +14,7 @@ from torch._subclasses.fake_tensor import is_fake
 from torch.utils.checkpoint import checkpoint
 
 from arch.interface import Buffers, LayerState, Network
+from pvvae import seeding
 from pvvae.errors import ConfigError
 
 # --- Activation checkpointing
@@ -67,8 +68,8 @@ def recompute(network: nn.Module, level: Recomputed, *, again: Around = nullcont
 
 def _twice(forward: Callable[..., Any], state: LayerState, again: Around) -> Callable[..., Any]:
     @contextmanager
-    def repeating(buffers: Buffers) -> Iterator[None]:
-        with again(), state.kept(buffers):
+    def repeating(buffers: Buffers, generators: tuple[Any, Any]) -> Iterator[None]:
+        with again(), state.kept(buffers), seeding.drawing_from(generators):
             yield
 
     def run(*inputs: Any, **named: Any) -> Any:
@@ -81,7 +82,7 @@ def _twice(forward: Callable[..., Any], state: LayerState, again: Around) -> Cal
             *inputs,
             use_reentrant=False,
             preserve_rng_state=not is_simulated,
-            context_fn=lambda: (nullcontext(), repeating(state.copy())),
+            context_fn=lambda: (nullcontext(), repeating(state.copy(), seeding.host_state())),
             **named,
         )
 

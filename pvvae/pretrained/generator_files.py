@@ -33,7 +33,7 @@ from pvvae.pretrained import weight_files
 from pvvae.pretrained.stored_facts import CLASS, header
 from pvvae.pretrained.text_encoder import ENCODER, TOKENIZER, TextConfig, TextEncoder
 from pvvae.pretrained.vae_folder import STAMP, WEIGHTS, AutoencoderConfig, hub_errors, write_folder
-from pvvae.pretrained.weight_files import CONFIG, check_finite
+from pvvae.pretrained.weight_files import CONFIG, check_finite, untied
 from pvvae.run.fingerprints import found_at
 
 # --- What sampling needs to know of a denoiser
@@ -221,7 +221,7 @@ def write_pipeline(
     Raises:
         ConfigError: if a weight is not finite, or the disk refuses.
     """
-    tensors = {TENSOR_PREFIX + name: tensor.contiguous() for name, tensor in weights.items()}
+    tensors = {TENSOR_PREFIX + name: tensor for name, tensor in untied(weights).items()}
     check_finite(tensors, where=str(folder))
     (folder / INDEX).unlink(missing_ok=True)
     write_folder(folder / VAE, vae, vae_config)

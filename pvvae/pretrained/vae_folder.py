@@ -163,7 +163,7 @@ def write_folder(folder: Path, vae: PredictiveVAE, config: AutoencoderConfig) ->
     Raises:
         ConfigError: if a weight is not finite, or the disk refuses.
     """
-    tensors = {name: tensor.contiguous() for name, tensor in vae.state_dict().items()}
+    tensors = weight_files.untied(vae.state_dict())
     check_finite(tensors, where=str(folder))
 
     def save(partial: Path) -> None:

@@ -109,9 +109,14 @@ def fill(network: nn.Module, tensors: Mapping[str, Tensor], *, where: str) -> No
         ConfigError: if they are those of another architecture; the message names the first tensor
             that is missing, of another shape, or without a place.
     """
+    targets = network.state_dict(keep_vars=True)
+    # A checkpoint holds tied weights under only one of their names.
+    stored = {id(target): name for name, target in targets.items() if name in tensors}
+    names = {name: stored[id(target)] for name, target in targets.items() if id(target) in stored}
+    names |= {name: name for name in tensors}
+    tensors = LazyTensors({k: partial(tensors.__getitem__, name) for k, name in names.items()})
     with _mistakes():
         interface.check_fits(tensors, network, where=where)
-    targets = network.state_dict(keep_vars=True)
     if all(tensor.is_meta for tensor in targets.values()):
         return
     if any(map(_loads_itself, network.modules())):
@@ -119,6 +124,16 @@ def fill(network: nn.Module, tensors: Mapping[str, Tensor], *, where: str) -> No
         return
     for name, target in targets.items():  # load_state_dict would read all tensors at once
         target.detach().copy_(tensors[name])
+
+
+def untied(weights: Mapping[str, Tensor]) -> dict[str, Tensor]:
+    """The weights as safetensors can write them: contiguous, and with copies of tied ones."""
+    seen, separate = set[int](), {}
+    for name, weight in weights.items():
+        place = weight.untyped_storage().data_ptr()
+        separate[name] = (weight.clone() if place in seen else weight).contiguous()
+        seen.add(place)
+    return separate
 
 
 def _loads_itself(module: nn.Module) -> bool:

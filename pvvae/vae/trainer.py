@@ -310,9 +310,8 @@ class VAETrainer:
             optimizer=config.optimizer,
             accumulation=len(self.micro_batches),
             sp_size=sp_size,
+            frozen=vae.backbone.encoder if freeze_encoder else None,
         )
-        if freeze_encoder:
-            vae.backbone.encoder.eval()
         say_attention(vae.backbone, dtype=self.generator.dtype)
         self.forward = Forward(
             self.generator, vae.backbone, objective=config.objective, seed=config.seed

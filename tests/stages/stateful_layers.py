@@ -1,7 +1,9 @@
-"""A plugin in ordinary PyTorch: dropout, noise, a counter and spectral norms."""
+"""A plugin in ordinary PyTorch: dropout, noise, counters, a tied scalar and spectral norms."""
 
+import random
 from dataclasses import dataclass
 
+import numpy as np
 import torch
 from torch import nn
 
@@ -15,13 +17,17 @@ class Noisy(nn.Dropout):
         super().__init__(0.3)
         self.fault, self.calls = fault, 0
         self.register_buffer("passes", torch.zeros(()))
+        self.own_passes = nn.Parameter(torch.zeros(()), requires_grad=False)
+        self.gain = self.tied_gain = nn.Parameter(torch.tensor(1.0))
 
     def forward(self, x):
         if self.training or self.fault == "eval":
             self.passes += x.detach().abs().mean() if self.fault == "local" else 1
             self.calls += self.fault == "attribute"
+            self.own_passes.data.add_(1)
+            x = x * random.uniform(0.9, 1.1) * np.random.uniform(0.9, 1.1)
             x = x + 0.1 * torch.randn_like(x) + self.calls
-        return super().forward(x)
+        return super().forward(x * self.gain) * self.tied_gain
 
 
 @register(BackboneConfig, "vit_with_noise")

@@ -8,9 +8,12 @@ import torch
 
 from arch import registry
 from arch.interface import BackboneConfig, DiscriminatorConfig
+from launchers import cli
 from pvvae import config as codec
+from pvvae.autoencoder import Autoencoder
 from pvvae.data.latents.metadata import encoder_digest
 from pvvae.denoiser.rectified_flow import SamplerConfig, guided, sample
+from pvvae.diffusers import AutoencoderPV
 from pvvae.pretrained.denoisers import denoiser_config
 from pvvae.pretrained.runs import load_vae
 from pvvae.testing import check_network
@@ -93,8 +96,17 @@ def test_resuming_and_validating_change_no_weight(runs, pair):
 def test_each_micro_batch_updates_the_state_once(runs):
     for name, passes in (("alone", 8), ("zero3", 4)):
         state = load_vae(runs / name).state_dict()
-        assert [value for key, value in state.items() if key.endswith("passes")] == [passes] * 2
+        assert [value for key, value in state.items() if key.endswith("passes")] == [passes] * 4
         assert state["backbone.encoder.bottleneck.counts"].max() > 1
+
+
+def test_exports_hold_the_buffers_and_the_tied_weights(runs):
+    trained = load_vae(runs / "zero3").state_dict()
+    assert cli.main(["export", str(runs / "zero3"), str(runs / "vae.safetensors")]) == 0
+    for kind in (Autoencoder, AutoencoderPV):
+        kind.from_run(runs / "zero3").save_pretrained(runs / kind.__name__)
+    for name in ("vae.safetensors", "Autoencoder", "AutoencoderPV"):
+        torch.testing.assert_close(load_vae(runs / name).state_dict(), trained, rtol=0, atol=0)
 
 
 def test_only_the_run_whose_buffers_differ_says_so(runs):
