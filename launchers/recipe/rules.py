@@ -76,13 +76,16 @@ def sized(stages: Sequence[Stage], files: SizeFiles, variables: Mapping[str, str
 def _bare(stage: Stage) -> Stage:
     """The stage without overrides, and with a record of what the user has changed in its files.
 
-    A value that a copy of the paper's config merely repeats is ours, and so is a run's config.
+    A value that a copy of the paper's config merely repeats is ours, and so is a run's config. In a
+    file that extends the paper's config, every value is the user's.
     """
     stage = replace(stage, sets={}, changes=())
     if shipped_name(stage.config) or is_run(stage.config.parent):
         return stage
     papers = [SHIPPED_CONFIGS / network / f"{stage.kind}.yaml" for network in ("cnn", "vit")]
-    ours = [codec.read_yaml(path) for path in papers if path.is_file()]
+    bases = {file.resolve() for file, _ in config_files(stage.config)}
+    is_copy = not any(path.resolve() in bases for path in papers)
+    ours = [codec.read_yaml(path) for path in papers if is_copy and path.is_file()]
 
     def is_edited(key: str, value: Any) -> bool:
         is_wiring = any(overlap(key, other) for other in (*WIRING, *stage.interface.inputs))

@@ -100,6 +100,15 @@ def test_a_value_reaches_its_stage_in_a_study(place, seed):
         assert not is_told or key == "objective.max_drop_ratio"  # which the rows compare
 
 
+def test_the_papers_value_is_the_users_in_a_file_that_extends_it_but_not_in_a_copy():
+    text, config = (SHIPPED_CONFIGS / "vit/pipeline.yaml").read_text(), "configs/vit/generate.yaml"
+    copy = file("copy.yaml", **read_yaml(SHIPPED_CONFIGS.parent / config) | {"num": 2048})
+    for name, num in ((file("own.yaml", extends=config, num=2048), 2048), (copy, 64)):
+        Path("pipeline.yaml").write_text(text.replace(config, name))
+        pipeline = read_pipeline(Path("pipeline.yaml"), ["videos=toy:balls", "size=mini"])
+        assert configs_of(pipeline)["generate"].num == num
+
+
 def test_the_files_seeds_win_unless_an_earlier_release_began_the_study():
     name = file("s.yaml", extends=PREDICTION, seeds=[7, 8], stages={"latte": {"set": {"steps": 9}}})
     asked = study(name, "size=mini")
