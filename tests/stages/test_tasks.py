@@ -200,7 +200,7 @@ def test_the_evaluations_accept_what_sample_wrote():
 
 def test_the_page_shows_the_clips_and_masks_that_training_gets(monkeypatch):
     assert cli.main(documented("data.md", "--out fed")) == 0
-    assert cli.main(["data", "inspect", str(RUNS / "latents"), "--out", "encoded"]) == 0
+    assert cli.main(["data", "inspect", str(RUNS / "latte"), "--out", "encoded"]) == 0
     assert all("<video" in Path(out, "index.html").read_text() for out in ("fed", "encoded"))
     seen, draw = [], trainer.draw_micro_batch
     monkeypatch.setattr(trainer, "draw_micro_batch", lambda *a: seen.append(draw(*a)) or seen[-1])
