@@ -268,11 +268,12 @@ class Autoencoder(nn.Module):
         """The object behind :meth:`encode_video`, which can also decode one clip at a time."""
         from pvvae.autoencoder.long_video import VideoCoder
 
-        return VideoCoder(self.vae, self._config, self._video_tiling)
-
-    def _video_tiling(self, frame: tuple[int, int]) -> Tiling | None:
         is_chosen = self._tiling is not None or self._keeps_whole
-        return self._tiling_for(*frame) if is_chosen else self._default_tiling(frame)
+
+        def tiling(frame: tuple[int, int]) -> Tiling | None:
+            return self._tiling_for(*frame) if is_chosen else self._default_tiling(frame)
+
+        return VideoCoder(self.vae, self._config, tiling, has_chosen_tiles=is_chosen)
 
     @property
     def codebook_size(self) -> int:

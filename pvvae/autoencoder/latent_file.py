@@ -18,6 +18,7 @@ from arch.interface import Backbone
 from pvvae import config as codec
 from pvvae import formats
 from pvvae.autoencoder.outputs import EncodedVideo
+from pvvae.autoencoder.tiling import Tiling
 from pvvae.config.reading import expected_form
 from pvvae.errors import ConfigError, prefixed
 from pvvae.files import write_atomic
@@ -42,6 +43,8 @@ class LatentRecord:
     mean: tuple[float, ...]
     """The mean of each channel, which was subtracted if the latents are normalised."""
     std: tuple[float, ...]
+    tiling: Tiling | None
+    window: tuple[int, int] | None
 
 
 def write_latents(
@@ -63,6 +66,8 @@ def write_latents(
         normalized=encoded.normalized,
         mean=config.latents_mean,
         std=config.latents_std,
+        tiling=encoded.tiling,
+        window=encoded.window,
     )
     latents = encoded.latents.detach().cpu().contiguous()
     _check(path, latents, record, backbone)
@@ -98,7 +103,8 @@ def read_latents(path: Path, *, backbone: Backbone, config: AutoencoderConfig) -
         mean, std = torch.tensor([record.mean, record.std])[..., None, None, None]
         latents = latents * std + mean
     shape = record.frames, record.height, record.width
-    return EncodedVideo(latents, shape, record.fps, record.normalized and is_same)
+    normalized = record.normalized and is_same
+    return EncodedVideo(latents, shape, record.fps, normalized, record.tiling, record.window)
 
 
 def _check(path: Path, latents: Tensor, record: LatentRecord, backbone: Backbone) -> None:

@@ -423,6 +423,8 @@ class VideoCoder:
     tiling_for: Callable[[tuple[int, int]], Tiling | None]
     advance: Callable[[int], object] = int
     """Is told the number of frames in each clip that has been encoded."""
+    has_chosen_tiles: bool = True
+    """Whether ``tiling_for`` is the user's choice, and so wins over the tiles of the encoding."""
 
     @torch.no_grad()
     def encode(self, video: Any, frames: int | None, normalized: bool) -> EncodedVideo:
@@ -449,7 +451,8 @@ class VideoCoder:
             self.advance(len(clip))
         if not latents:
             raise ConfigError("encode_video: the video has no frames")
-        return EncodedVideo(torch.cat(latents), shape, fps, normalized)
+        window = self.vae.backbone.spatial_window
+        return EncodedVideo(torch.cat(latents), shape, fps, normalized, tiling, window)
 
     def decode(self, encoded: EncodedVideo) -> Frames:
         """Decode the whole video."""
@@ -466,7 +469,8 @@ class VideoCoder:
             )
         mean, std = self._statistics(encoded.normalized)
         (frames, height, width), cell = encoded.shape, self.config.scale_factor_spatial
-        tiling = self.tiling_for((z.shape[3] * cell, z.shape[4] * cell))
+        tiling = None if self.has_chosen_tiles else encoded.tiling
+        tiling = tiling or self.tiling_for((z.shape[3] * cell, z.shape[4] * cell))
         for one in z.split(1):
             own = (one.cpu() * std + mean).to(next(self.vae.parameters()))
             x = decode_tiles(self.vae.backbone, own, tiling)

@@ -7,6 +7,7 @@ import torch
 from torch import Tensor
 
 from arch.interface import Posterior
+from pvvae.autoencoder.tiling import Tiling
 
 
 @dataclass(frozen=True)
@@ -69,3 +70,7 @@ class EncodedVideo:
     fps: float | None = None
     """The frame rate of its file, if it came from one."""
     normalized: bool = True
+    tiling: Tiling | None = None
+    """The tiles in which it was encoded. Decoding uses them, unless others have been chosen."""
+    window: tuple[int, int] | None = None
+    """The pixels to which the encoder's attention was limited, if it was."""

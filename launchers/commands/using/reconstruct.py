@@ -465,6 +465,9 @@ def _decode(arguments: argparse.Namespace) -> int:
         raise ConfigError("--frames: the latents have the length of their clips; leave it out")
     vae = _autoencoder(arguments)
     encoded = vae.load_latents(arguments.video)
+    if encoded.window and vae.backbone.needs_tiles and not (arguments.tile or arguments.no_tiles):
+        with said_of(str(arguments.video)):
+            vae.enable_windows(encoded.window)
     fps = encoded.fps or UNKNOWN_RATE
     with progress("decode", encoded.shape[0]) as bar:
 

@@ -67,6 +67,16 @@ def test_a_latent_file_gives_the_video_back_and_another_vae_refuses_it(told):
     assert "another encoder" in told("reconstruct", "z.safetensors", "b.mp4", "--run", "box:vit")
 
 
+@pytest.mark.parametrize("options", [["--tile", "64", "--overlap", "16"], ["--windows"]])
+def test_a_latent_file_is_decoded_as_it_was_encoded(options):
+    write_video("in.mp4", np.tile(ball_clips(1)[0], (1, 3, 3, 1)), fps=10)
+    assert cli.main(["reconstruct", "in.mp4", "z.safetensors", *RUN, *options]) == 0
+    for name, given in {"plain": [], "same": options, "other": ["--tile", "32"]}.items():
+        assert cli.main(["reconstruct", "z.safetensors", f"{name}.mp4", *RUN, *given]) == 0
+    assert np.array_equal(read_video("plain.mp4"), read_video("same.mp4"))
+    assert not np.array_equal(read_video("plain.mp4"), read_video("other.mp4"))
+
+
 def test_only_the_encoder_decides_who_reads_a_latent_file():
     def network():
         torch.manual_seed(0)
