@@ -128,13 +128,14 @@ class _Check:
 
     def gradients(self) -> Iterator[str]:
         """No random draw leaves a parameter out of a pass, since ZeRO waits for all gradients."""
-        network, reached = self.built().train(), []
+        network, reached = self.built().train(), list[set[str]]()
         for seed in range(DRAWS if self._draws(network) else 0):
             network.zero_grad()
             with torch.enable_grad():
-                torch.autograd.backward(sum(one.sum() for one in self._run(network, seed=seed)))
+                outputs = self._run(network, seed=seed)
+                torch.autograd.backward([one.sum() for one in outputs if one.requires_grad])
             reached.append({name for name, p in network.named_parameters() if p.grad is not None})
-        if reached and (skipped := set.union(*reached) - set.intersection(*reached)):
+        if reached and (skipped := reached[0].union(*reached) - reached[0].intersection(*reached)):
             yield (
                 f"{min(skipped)} takes part in only some passes; multiply its block's output by 0 "
                 "instead of skipping it"

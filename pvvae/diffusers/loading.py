@@ -200,7 +200,8 @@ class PublishedModel(Autoencoder, ModelMixin):  # type: ignore[misc]
         save = super(Autoencoder, self).save_pretrained
 
         def write(place: str, **options: Any) -> None:
-            with self.register_state_dict_post_hook(lambda _, held, *__: held.update(untied(held))):
+            add_hook: Any = self.register_state_dict_post_hook
+            with add_hook(lambda _, held, *__: held.update(untied(held))):
                 save(place, **options)
 
         sizes = {"variant": variant, "max_shard_size": max_shard_size}

@@ -216,8 +216,8 @@ def _export(arguments: argparse.Namespace) -> int:
 
 def _keep_if_needed(out: Path) -> None:
     """Copy an export aside before it is overwritten, if a run below ./runs still needs it."""
+    from pvvae.files import find_below
     from pvvae.pretrained.vae_folder import is_published
-    from pvvae.run.folder import find_below
     from pvvae.run.readers import export_readers
 
     if not (Path("runs").is_dir() and (is_published(out) or is_published(out / "vae"))):
