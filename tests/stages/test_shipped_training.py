@@ -80,6 +80,8 @@ class Inputs:
         """The config with every path pointing at a replacement."""
         config = config | {"run": str(self.folder("run") / "run"), "init": None}
         config |= {"branch": None, "validation": None}
+        # Chance decides whether three steps of a warm-up beat step 0, to which patience returns.
+        config["loop"] = config["loop"] | {"patience": None}
         if "denoiser" in config:
             latents = self.latents(config["denoiser"]["latent_channels"])
             subset = config.get("subset") and str(self.shards / "train")
