@@ -7,6 +7,7 @@ from pathlib import Path
 import pytest
 import torch
 
+from arch.layers.attention.mask import PrefixMask
 from launchers.jobs.command import StageCommand
 from launchers.pipelines.costs import place_of, stage_cost
 from launchers.pipelines.pipeline import read_pipeline
@@ -61,6 +62,9 @@ def test_windows_and_cells_take_a_bf16_step_on_frames_larger_than_a_window(backe
     config = read_pipeline(SHIPPED_CONFIGS / "vit/pipeline.yaml", words).commands[1].load()
     stage = stage_of(config, freeze_encoder=False, processes=1)
     assert stage.buckets[-1].width > config.backbone.spatial_window
+    # flash-attn needs each clip's length as a number, and simulated tensors have no values.
+    counts = property(lambda mask: [mask.keys // 5 * (1 + n % 5) for n in range(len(mask.seen))])
+    monkeypatch.setattr(PrefixMask, "_counts", counts)
     take_a_step(moved_stage(stage, monkeypatch)[0], stage.buckets[-1], torch.bfloat16)
 
 
