@@ -35,7 +35,7 @@ def test_a_run_predicts_from_five_frames(tmp_path, monkeypatch):
 @pytest.mark.parametrize("name", [name for box in BOXES for name in box.vaes])
 def test_a_bundled_vae_reconstructs_float32_pixels(name):
     ramp = torch.linspace(-0.5, 0.5, 64).expand(1, 3, 5, 64, 64)
-    if name == "balls":  # it knows nothing else
+    if name.startswith("balls"):  # they know nothing else
         ramp = to_pixels(ball_clips(1, seed=0))
     names = {"x": ramp}
     exec(ENCODE.replace('"vae"', f'"box:{name}"'), names)
