@@ -193,7 +193,7 @@ def test_the_evaluations_accept_what_sample_wrote():
     assert cli.main([*documented("evaluation.md", "generation drawn"), "folder=scored"]) == 0
     assert read_object(Path("scored/scores/results.json"))["counts"]["samples"] == 2
     assert cli.main(["metrics", "TEST", "drawn", "--size", "32x48", "--json", "drawn.json"]) == 0
-    assert 3 not in read_object(Path("drawn.json"))["counts"].values()  # the sheet is no sample
+    assert read_object(Path("drawn.json"))["counts"]["generated"] == 2  # the sheet is no sample
     _, config = program.load(RUNS / "evaluate_generation/config.yaml", ["samples=drawn"])
     assert config.samples == "drawn/.run"
 
