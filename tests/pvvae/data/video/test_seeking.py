@@ -64,7 +64,8 @@ def test_all_that_follows_a_frame_is_the_same_as_in_the_whole(video: bytes) -> N
 def test_what_lies_before_the_key_frame_is_not_decoded(video: bytes) -> None:
     with opened(video, None) as (_, stream):
         second = stream.index_entries[1]
-    broken = video[: second.pos] + bytes(second.size) + video[second.pos + second.size :]
+        start, size = second.pos, second.size  # the entry is freed with the container
+    broken = video[:start] + bytes(size) + video[start + size :]
     with pytest.raises(ConfigError):
         read_video(broken)
     assert np.array_equal(read_video(broken, start=17), read_video(video)[17:])
