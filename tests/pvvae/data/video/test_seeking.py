@@ -89,8 +89,9 @@ def test_frames_that_are_not_there_are_not_found(video: bytes) -> None:
 def test_what_lies_behind_is_not_read(video: bytes) -> None:
     with opened(video, None) as (container, stream):
         last = stream.index_entries[-1]
+        start, size = last.pos, last.size
     # A last frame that cannot be read: nothing before it needs that.
-    cut = video[: last.pos] + bytes(last.size) + video[last.pos + last.size :]
+    cut = video[:start] + bytes(size) + video[start + size :]
     with opened(cut, None) as (container, stream):
         found = near_frames(container, stream, range(9, 14))
     assert found is not None
