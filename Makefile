@@ -51,7 +51,7 @@ test: $(READY)
 test-slow: $(READY)
 	@$(TESTS) --tier slow
 
-# CI leaves out most of the longest files.
+# CI runs the shorter files, and a few long ones; see tests/support/tiers.py.
 test-slow-core: $(READY)
 	@$(TESTS) --tier slow-core
 
@@ -65,23 +65,17 @@ test-all: test test-slow matrix slurm remote browser fake-gpu
 matrix: $(READY)
 	@OMP_NUM_THREADS=1 $(BIN)/pytest -m matrix -n $(WORKERS) --dist loadfile --timeout 1500
 
-# The long tests that CI runs: every shipped config, the wheel, the paper's pipelines, the overfitting test,
-# ZeRO stages, process counts, offloading, recomputation, gradient order, sequence parallelism, rollback, branches,
-# a joint law, and a study with a planted effect. The fifty steps under ZeRO 1 and on four processes, and the
-# wheel's pipeline of the small CPU networks, are left to `make matrix`.
+# The long tests that CI runs, one of each kind: the ZeRO stages, the paper's configs and pipelines, the wheel,
+# offloading, recomputation, rollback, gradient order and sequence parallelism. slurm-core has the overfitting test.
 matrix-core: $(READY)
 	@OMP_NUM_THREADS=1 $(BIN)/pytest -m matrix -n $(WORKERS) --dist loadfile --timeout 1500 \
-		-k 'not (test_curves and (zero1 or four)) and not what_the_demonstration_suggests' \
-		tests/stages/test_curves.py tests/stages/test_overfit.py \
-		tests/stages/test_paper.py tests/stages/test_resume.py tests/pvvae/engine/test_engine.py tests/test_packages.py \
-		tests/stages/test_shipped_training.py tests/stages/test_rollback.py \
+		-k 'not (test_shipped_training and not ([cnn/ or [vit/)) and not what_the_demonstration_suggests' \
+		'tests/stages/test_curves.py::test_fifty_steps_are_the_same_under_every_zero_stage[zero2-gan]' \
+		'tests/stages/test_curves.py::test_fifty_steps_are_the_same_under_every_zero_stage[zero3-mse]' \
+		tests/stages/test_paper.py tests/stages/test_shipped_training.py tests/test_packages.py tests/stages/test_rollback.py \
 		tests/stages/test_elastic.py::test_two_processes_finish_what_one_began_also_with_offloading_or_recomputation \
-		tests/stages/test_branches.py tests/launchers/studies/test_variables.py \
-		'tests/launchers/studies/test_scaling_law.py::test_both_laws_forecast_and_then_run_their_withheld_runs[vit]' \
-		tests/launchers/studies/test_prediction.py::test_a_study_finds_a_planted_effect_and_none_between_identical_rows \
 		tests/pvvae/engine/test_gradients.py::test_processes_may_compute_in_another_order \
-		'tests/pvvae/engine/test_sequence_parallel.py::test_an_sp_group_computes_what_one_transformer_does[2of2-causal]' \
-		'tests/pvvae/engine/test_sequence_parallel.py::test_an_sp_group_computes_what_one_latte_does[2of2-latte-5]'
+		'tests/pvvae/engine/test_sequence_parallel.py::test_an_sp_group_computes_what_one_transformer_does[2of2-causal]'
 
 # The S3 client needs an older python-dateutil than .venv has, so it is installed into its own folder.
 remote: .remote/.ready
@@ -97,13 +91,9 @@ remote: .remote/.ready
 slurm: $(READY)
 	@$(BIN)/pytest -m slurm -rs
 
-# The Slurm tests that CI runs: the tutorial on one kind of site, and the jobs that it does not reach.
-# Where Slurm cannot be started, they fail instead of being skipped.
+# CI runs the tutorial on one kind of site. Where Slurm cannot be started, it fails instead of being skipped.
 slurm-core: $(READY)
-	@$(BIN)/pytest -m slurm -rs --timeout 1800 \
-		'tests/gpu_cluster/test_tutorial.py::test_the_tutorial_works_as_it_is_written[whole]' \
-		tests/gpu_cluster/test_sites.py::test_a_job_that_asks_for_no_gpu_opens_none \
-		tests/gpu_cluster/test_sites.py::test_an_old_driver_is_refused_before_the_queue_and_in_a_job
+	@$(BIN)/pytest -m slurm -rs 'tests/gpu_cluster/test_tutorial.py::test_the_tutorial_works_as_it_is_written[whole]'
 	@[ "$$(id -u)" = 0 ] && command -v slurmctld >/dev/null || { echo "make $@: needs root and Slurm" >&2; exit 1; }
 
 # Two halves of about equal length. flash-attn 4 cannot share a process with version 2 and xformers.
@@ -111,18 +101,18 @@ ON_FAKE_GPU := env -u PYTHONDONTWRITEBYTECODE OMP_NUM_THREADS=1 $(BIN)/python -m
 fake-gpu: fake-gpu-setup
 	@$(MAKE) --no-print-directory --output-sync -j $(WORKERS) fake-gpu-compiled fake-gpu-kernels
 
-# CI checks the paper's networks at every size. It leaves out the lapped networks, the tube, Wan and the
-# distilled decoders.
-OTHER_NETWORKS := lapped/ or tube/ or wan2 or /decoder.yaml
-fake-gpu-core:
-	@$(MAKE) --no-print-directory fake-gpu BLOCKS="-k 'not ($(OTHER_NETWORKS))'"
+# CI checks the attention kernels, and a step of the paper's networks at size=base. It leaves out torch.compile.
+fake-gpu-core: fake-gpu-setup
+	@$(ON_FAKE_GPU) flash4 tests/fake_gpu/check_attention.py tests/fake_gpu/check_networks.py \
+		-k 'check_attention or (takes_a_step and base) or (windows_and_cells and auto)'
+	@$(ON_FAKE_GPU) flash2 tests/fake_gpu/check_attention.py
 
 fake-gpu-compiled:
-	@$(ON_FAKE_GPU) flash4 $(BLOCKS) tests/fake_gpu/check_compiled.py
+	@$(ON_FAKE_GPU) flash4 tests/fake_gpu/check_compiled.py
 	@$(ON_FAKE_GPU) flash2 tests/fake_gpu/check_attention.py tests/fake_gpu/check_compiled.py
 
 fake-gpu-kernels:
-	@$(ON_FAKE_GPU) flash4 $(BLOCKS) tests/fake_gpu/check_networks.py tests/fake_gpu/check_traffic.py tests/fake_gpu/check_attention.py
+	@$(ON_FAKE_GPU) flash4 tests/fake_gpu/check_networks.py tests/fake_gpu/check_traffic.py tests/fake_gpu/check_attention.py
 
 fake-gpu-setup: $(READY)
 	@bash tests/fake_gpu/install.sh

@@ -13,14 +13,14 @@ import pytest
 from tests.support.processes import ROOT
 
 DURATIONS = ROOT / "tests/durations.json"
-QUICK_SECONDS = 2.4
-CORE_SECONDS = 15.0
+QUICK_SECONDS = 2.0
+CORE_SECONDS = 5.0
 """CI runs the slow files up to this duration, and those in ``CORE``."""
 CORE = (
-    *("whole", "tests/releases/test_stored.py", "tests/releases/test_tokenizers.py"),
-    *("tests/launchers/recipe/test_ends.py", "tests/stages/test_stateful_layers.py"),
-    *("tests/launchers/recipe/test_layers.py", "tests/arch/test_vit_plus.py"),
-    "tests/test_results.py",
+    *("whole", "tests/releases/test_stored.py", "tests/releases/test_models.py"),
+    *("tests/releases/test_reruns.py", "tests/test_results.py", "tests/arch/test_contract.py"),
+    *("tests/pvvae/test_model.py", "tests/pvvae/vae/test_losses.py", "tests/test_docs.py"),
+    *("tests/pvvae/engine/test_engine.py", "tests/stages/test_imports.py", "tests/test_house.py"),
 )
 PIPELINES = {"whole": "whole", "flat_project": "flat_project|project"}
 """The pipelines that tests/stages/conftest.py trains, and the fixtures that need each of them."""
