@@ -9,11 +9,12 @@ import torch
 
 from pvvae.autoencoder import Autoencoder
 from pvvae.autoencoder.long_video import through
-from pvvae.data.video.pixels import to_pixels
+from pvvae.data.video.pixels import to_pixels, to_uint8
 from pvvae.denoiser.generator import open_as_scored
 from pvvae.errors import ConfigError
 from pvvae.metrics.motion import flow_errors, future_flow, motion_explained
 from pvvae.metrics.per_frame import to_unit
+from pvvae.pretrained.baseline import read_baseline, write_baseline
 from pvvae.pretrained.box import LAPPED, PLUS, SHIPPED, TOY, located, open_box
 from pvvae.toy.shapes import ball_clips
 from pvvae.workflows.evaluate.futures import moving_errors, predicted
@@ -130,3 +131,17 @@ def test_the_new_head_decodes_the_same_latents_more_sharply_and_still_predicts()
         ball_figures.vae_scores(generator.vae(name).float(), clips) for name in ("box:balls", None)
     )
     assert new["psnr"].value > old["psnr"].value + 4 and new["position_error"].value <= 0.7
+
+
+def test_the_transformer_without_seams_beats_a_pca_of_the_very_frames_that_it_rebuilds(tmp_path):
+    """The frames are twice as wide as its training crops, and get no tiles."""
+    vae = open_box(SHIPPED / PLUS).vae("vit_plus")
+    clips = [clip.frames for clip in real_clips(6, side=96)]
+    write_baseline(tmp_path, like=vae.backbone, clips=[to_pixels(clip) for clip in clips])
+
+    @torch.no_grad()
+    def psnr(backbone):
+        made = (backbone.decode(backbone.encode(to_pixels(clip)).mean) for clip in clips)
+        return np.mean([clip_psnr(to_uint8(x)[0], y) for x, y in zip(made, clips, strict=True)])
+
+    assert psnr(vae.backbone) > psnr(read_baseline(tmp_path).backbone) + 1.5
