@@ -1,5 +1,6 @@
 """Committed outcomes are enough to make a study's page again, with the manual's numbers."""
 
+import json
 import re
 import shutil
 from pathlib import Path
@@ -221,3 +222,17 @@ def test_the_comparison_under_muon_follows_from_the_stored_curves(tmp_path: Path
         steps = total / (vit + vit_muon)
         row = f"| {steps:.0f} | {steps * vit:.1f} | {steps * vit_muon:.1f} | {total:.1f} |"
         assert f"{row} {np.interp(steps, *curve.T):.1f} |" in text
+
+
+def test_the_figures_of_the_bundled_transformer_are_the_stored_ones():
+    page = (ROOT / "docs/transformer.md").read_text()
+
+    def stored(name):
+        return json.loads((RESULTS / f"box-vit-plus/{name}.json").read_text())["metrics"]
+
+    for name, own in (("held-out", "psnr"), ("large", "whole_psnr"), ("packaged", "whole_psnr")):
+        row = (stored(name)[key]["value"] for key in (own, "pca_psnr", "untrained_psnr"))
+        assert "| {:.1f} | {:.1f} | {:.1f} |".format(*row) in page
+    gain, motion = stored("held-out")["psnr_over_pca"], stored("pans")["predicted_motion_explained"]
+    assert "{:.1f} dB [{:.1f}, {:.1f}]".format(gain["value"], *gain["interval"]) in page
+    assert "{:.2f} [{:.2f}, {:.2f}]".format(motion["value"], *motion["interval"]) in page
