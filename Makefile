@@ -93,7 +93,7 @@ slurm: $(READY)
 
 # CI runs the tutorial on one kind of site. Where Slurm cannot be started, it fails instead of being skipped.
 slurm-core: $(READY)
-	@$(BIN)/pytest -m slurm -rs 'tests/gpu_cluster/test_tutorial.py::test_the_tutorial_works_as_it_is_written[whole]'
+	@$(BIN)/pytest -m slurm -rs --timeout 1800 'tests/gpu_cluster/test_tutorial.py::test_the_tutorial_works_as_it_is_written[whole]'
 	@[ "$$(id -u)" = 0 ] && command -v slurmctld >/dev/null || { echo "make $@: needs root and Slurm" >&2; exit 1; }
 
 # Two halves of about equal length. flash-attn 4 cannot share a process with version 2 and xformers.
