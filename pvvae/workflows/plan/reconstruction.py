@@ -6,7 +6,8 @@ plugins and peers too, and on the device's own kernels.
 
 import math
 import weakref
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Iterator
+from contextlib import contextmanager
 from dataclasses import dataclass, replace
 from itertools import product
 from typing import Any
@@ -16,7 +17,7 @@ from torch import Tensor
 from torch.utils._python_dispatch import TorchDispatchMode
 from torch.utils._pytree import tree_leaves
 
-from arch.interface import frozen_in
+from arch.interface import Backbone, frozen_in
 from pvvae import distributed
 from pvvae.autoencoder import long_video
 from pvvae.autoencoder.long_video import Rebuilder, is_streamed, next_length, past_bytes, round_trip
@@ -25,6 +26,9 @@ from pvvae.model import PredictiveVAE
 from pvvae.workflows.artefacts.watcher import LARGEST
 
 # --- Measuring memory
+
+MEASURED_WINDOW = 8
+"""The largest side, in tokens, of the attention windows with which memory is measured."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -45,10 +49,33 @@ def measure_round_trip(vae: PredictiveVAE, frames: int, *, context: int) -> Roun
         frames: the length of a clip, or of a stream's first chunk.
         context: the number of frames over which a Transformer's cache keeps growing.
     """
-    stride, streams = vae.backbone.stride.space, is_streamed(vae, frames)
-    side = stride * max(-(-32 // stride), 2)
-    x = torch.zeros(1, 3, frames, side, side, device=distributed.device())
-    growth = 0.0
+    with _small_tile(vae.backbone) as tile:
+        x = torch.zeros(1, 3, frames, *tile, device=distributed.device())
+        return _measure(vae, x, context=context)
+
+
+@contextmanager
+def _small_tile(backbone: Backbone) -> Iterator[tuple[int, ...]]:
+    """Yield the size of a small tile that takes as much memory per pixel as a large frame.
+
+    Attention windows copy their keys and values, but only in a frame that exceeds one window. The
+    number of copies hardly depends on a large window's size, so such a window shrinks meanwhile.
+    """
+    stride, window = backbone.stride.space, backbone.spatial_window
+    if window is None or type(backbone).use_windows is Backbone.use_windows:
+        yield (stride * max(-(-32 // stride), 2),) * 2
+        return
+    h, w = (min(side // stride, MEASURED_WINDOW) for side in window)
+    backbone.use_windows((h * stride, w * stride))
+    try:
+        yield tuple(stride * (side + max(side // 2, 1)) for side in (h, w))
+    finally:
+        backbone.use_windows(window)
+
+
+def _measure(vae: PredictiveVAE, x: Tensor, *, context: int) -> RoundTripMemory:
+    frames, pixels = x.shape[2], math.prod(x.shape[3:])
+    growth, streams = 0.0, is_streamed(vae, frames)
     whole = torch.nn.ModuleList([vae, *(one.to(x.device) for one in frozen_in(vae))])
     # In inference mode, composite operators such as attention would hide their temporary tensors.
     with torch.no_grad(), _ByOrigin(x, [*whole.parameters(), *whole.buffers()]) as live:
@@ -58,7 +85,7 @@ def measure_round_trip(vae: PredictiveVAE, frames: int, *, context: int) -> Roun
             per_frame = (past_bytes(later) - past_bytes(past)) / (frames - 1)
             growth = 2 * per_frame * max(context - frames, 0)  # the old cache and the new one
     return RoundTripMemory(
-        per_pixel=(live.of_pixels.peak + growth) / side**2, fixed=live.of_weights.peak
+        per_pixel=(live.of_pixels.peak + growth) / pixels, fixed=live.of_weights.peak
     )
 
 

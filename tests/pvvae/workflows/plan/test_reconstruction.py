@@ -28,6 +28,18 @@ def test_a_small_tile_predicts_the_tensors_of_a_larger_frame(name):
     assert 0.85 < (memory.fixed + memory.per_pixel * 64 * 96) / live.peak < 1.6
 
 
+@pytest.mark.parametrize("window", [(24, 24), (32, 64), (96, 96)])
+def test_the_keys_and_values_that_windows_copy_are_counted(window):
+    vae = load_vae(Path("box:vit"))
+    vae.backbone.look_back(5)
+    vae.backbone.use_windows(window)
+    memory = measure_round_trip(vae, 5, context=5)
+    assert vae.backbone.spatial_window == window
+    with torch.no_grad(), LiveStorages(vae.parameters()) as live:
+        list(Rebuilder(vae, frames=5, tiling=None).rebuild(np.zeros((9, 144, 192, 3), np.uint8)))
+    assert 0.9 < (memory.fixed + memory.per_pixel * 144 * 192) / live.peak < 1.3
+
+
 def test_chunks_shrink_before_tiles_do_and_given_options_are_kept():
     memory = ReconstructionMemory(load_vae(Path("box:cnn")), FULL_HD, context=17)
 
