@@ -11,6 +11,9 @@ from launchers.doctor.host import available
 
 USABLE_SHARE = 0.85
 """The share of the free memory that is used. The rest is left to other programs."""
+HEAP_GROWTH = 3
+"""A generous limit on how many times its planned memory a process holds if it keeps what it frees.
+Blocks of changing sizes leave gaps in the heap."""
 STATUS = Path("/proc/self/status")
 
 

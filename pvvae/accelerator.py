@@ -14,7 +14,7 @@ import shlex
 import shutil
 import sys
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from pathlib import Path
 
 from pvvae.errors import ConfigError
@@ -229,3 +229,21 @@ def keep_freed_memory() -> None:
     # every tensor above 128 KB would be mapped anew.
     if mallopt(M_MMAP_THRESHOLD, NEVER) or mallopt(M_MMAP_THRESHOLD, OLD_LIMIT):
         mallopt(M_TRIM_THRESHOLD, NEVER)
+
+
+@contextmanager
+def keeping_freed_memory() -> Iterator[None]:
+    """Apply :func:`keep_freed_memory` within a block, in a process that has not called it.
+
+    On large frames, clearing new pages can take as long as the network's own work.
+    """
+    keep_freed_memory()
+    try:
+        yield
+    finally:
+        with suppress(AttributeError):
+            # glibc cannot resume adapting its thresholds, so they get the values where that ends.
+            libc = ctypes.CDLL(None)
+            libc.mallopt(M_MMAP_THRESHOLD, OLD_LIMIT)
+            libc.mallopt(M_TRIM_THRESHOLD, 2 * OLD_LIMIT)
+            libc.malloc_trim(0)

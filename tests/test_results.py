@@ -236,3 +236,13 @@ def test_the_figures_of_the_bundled_transformer_are_the_stored_ones():
     gain, motion = stored("held-out")["psnr_over_pca"], stored("pans")["predicted_motion_explained"]
     assert "{:.1f} dB [{:.1f}, {:.1f}]".format(gain["value"], *gain["interval"]) in page
     assert "{:.2f} [{:.2f}, {:.2f}]".format(motion["value"], *motion["interval"]) in page
+
+
+def test_the_speed_of_windows_is_the_stored_one():
+    page = (ROOT / "docs/transformer.md").read_text()
+    ratios = json.loads((RESULTS / "tiles/windows.json").read_text())["ratios"]
+    names = "windows/tiles", "ten times the pixels/windows time"
+    speed, time = (ratios[f"{name}, keeping freed memory"] for name in names)
+    assert f"{speed:.1f} times as fast" in page and f"{time:.1f} times the time" in page
+    assert f"{ratios['ten times the pixels/windows peak memory']:.1f} times the memory" in page
+    assert "ratios are {:.1f} and {:.1f}".format(*map(ratios.get, names)) in page

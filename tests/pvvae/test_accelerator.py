@@ -46,6 +46,25 @@ def test_freed_memory_is_used_again() -> None:
     assert pages(keep=False) > 100
 
 
+@pytest.mark.skipif(not GLIBC, reason="another C library knows no mallopt")
+def test_freed_memory_is_returned_after_a_block_that_keeps_it():
+    program = """
+from launchers.memory_budget import STATUS
+from pvvae.accelerator import keeping_freed_memory
+def resident_after(size):
+    bytearray(size)
+    print(int(STATUS.read_text().split("VmRSS:")[1].split()[0]) // 1024)
+resident_after(0)
+with keeping_freed_memory():
+    resident_after(2**27)
+resident_after(0)
+resident_after(2**27)
+"""
+    before, within, *after = map(int, run_python(["-c", program]).stdout.split())
+    assert within > before + 100
+    assert max(after) < before + 20
+
+
 def test_other_machines_are_told_numbers_of_gpus_and_nothing_else(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:

@@ -212,6 +212,8 @@ def _within_memory(
     timeline: "Timeline",
 ) -> _Scores:
     """Reconstruct in chunks and tiles that fit in memory, retrying with smaller ones on OOM."""
+    from pvvae import distributed
+    from pvvae.accelerator import keeping_freed_memory
     from pvvae.run.progress import say
 
     def fitted(room: int) -> "Cuts":
@@ -226,7 +228,10 @@ def _within_memory(
         if (cuts.frames, cuts.tiling) != (wanted.frames, wanted.tiling):
             say(f"to fit into memory, the video is processed as with {_as_options(cuts)}")
         try:
-            return _write(arguments, memory.rebuilder(cuts, room), timeline)
+            is_cpu = distributed.device().type == "cpu"
+            keeps = is_cpu and memory.fits(cuts, room // memory_budget.HEAP_GROWTH)
+            with keeping_freed_memory() if keeps else nullcontext():
+                return _write(arguments, memory.rebuilder(cuts, room), timeline)
         except (MemoryError, RuntimeError) as error:
             if memory_line(error) is None:
                 raise

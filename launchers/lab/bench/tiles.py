@@ -195,6 +195,7 @@ def sizes_table(result: Mapping[str, Any]) -> list[str]:
 # --- Speed of tiles and of windows
 
 TENFOLD = "ten times the pixels"
+KEEPING = "keeping freed memory"
 
 
 def measure_speed(arguments: argparse.Namespace) -> dict[str, Any]:
@@ -292,6 +293,7 @@ def measure_windows(arguments: argparse.Namespace) -> dict[str, Any]:
     import torch
 
     from pvvae import distributed
+    from pvvae.accelerator import keeping_freed_memory
     from pvvae.autoencoder.tiling import with_tile_key
     from pvvae.data.clip_shape import latent_grid
     from pvvae.pretrained.runs import load_vae
@@ -315,6 +317,8 @@ def measure_windows(arguments: argparse.Namespace) -> dict[str, Any]:
         timers = {name: timed(partial(round_trip, *way), clock=clock) for name, way in ways.items()}
         for name, laps in interleaved(timers, warmup=0, rounds=arguments.rounds).items():
             facts[name] |= {"seconds": laps, "tiles": "x".join(map(str, ways[name][1].shape[2:]))}
+        with keeping_freed_memory():
+            kept = {} if x.is_cuda else interleaved(timers, warmup=1, rounds=arguments.rounds)
     seconds = {name: statistics.median(of["seconds"]) for name, of in facts.items()}
     used = {name: of["peak_bytes"] - of["weight_bytes"] for name, of in facts.items()}
     ratios = {
@@ -322,6 +326,11 @@ def measure_windows(arguments: argparse.Namespace) -> dict[str, Any]:
         f"{TENFOLD}/windows time": seconds[TENFOLD] / seconds["windows"],
         f"{TENFOLD}/windows peak memory": used[TENFOLD] / used["windows"],
     }
+    if kept:
+        for name, laps in kept.items():
+            facts[name]["seconds_keeping_memory"], seconds[name] = laps, statistics.median(laps)
+        ratios[f"windows/tiles, {KEEPING}"] = seconds["tiles"] / seconds["windows"]
+        ratios[f"{TENFOLD}/windows time, {KEEPING}"] = seconds[TENFOLD] / seconds["windows"]
     protocol = {"clip": list(clip), "device": device_name(), "processor": processor_name()}
     return {"ratios": ratios, "models": facts, "protocol": protocol}
 
@@ -350,7 +359,8 @@ speed: Tiled decoding with fresh weights, each model beside the last one. Wan's 
 of diffusers. On a CPU the seconds are CPU time.
 
 windows: Encoding and decoding one --clip with a trained Transformer, in tiles of its training size
-and in attention windows. The windows also take a clip with ten times the pixels.
+and in attention windows. The windows also take a clip with ten times the pixels. On a CPU, all are
+timed again in a process that keeps its freed memory, as the stages do.
 """
 MEASURES = {
     "sizes": measure_sizes,

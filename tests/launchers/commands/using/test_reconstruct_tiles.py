@@ -92,6 +92,16 @@ def test_a_budget_is_met_with_options_that_repeat_the_result(only_tensors, give,
     assert np.array_equal(read_video(tmp_path / "out.mp4"), expected)
 
 
+@pytest.mark.parametrize(("budget", "times"), [("14MiB", 0), ("1GiB", 1)])
+def test_freed_memory_is_kept_only_where_it_is_plentiful(
+    budget, times, only_tensors, give, monkeypatch, tmp_path
+):
+    calls = []
+    monkeypatch.setattr("pvvae.accelerator.keep_freed_memory", lambda: calls.append(budget))
+    give("reconstruct", squares(tmp_path, 9, 128, 256), "box:pca", "--memory", budget)
+    assert len(calls) == times
+
+
 def test_a_budget_that_cannot_be_met_is_refused(told, tmp_path):
     video, out = squares(tmp_path, 5, 32, 32), tmp_path / "out.mp4"
     line = told("reconstruct", video, out, "--run", "box:pca", "--memory", "100MiB")

@@ -72,3 +72,12 @@ def test_speed_is_that_of_even_tiles_beside_the_last_model(vae_run: Path, video:
     seconds = {name: of["seconds"][0] for name, of in found["models"].items()}
     assert found["ratios"]["tiny/vit/tiny/cnn"] == seconds["tiny/cnn"] / seconds["tiny/vit"]
     assert all(of["peak_bytes"] > of["weight_bytes"] > 0 for of in found["models"].values())
+
+
+def test_windows_are_timed_with_and_without_keeping_freed_memory(video):
+    found = result(Path("box:vit"), video, "--measure=windows", "--clip=1x16x96", "--rounds=1")
+    small, large = found["models"]["windows"], found["models"][tiles.TENFOLD]
+    assert large["tiles"] == "1x32x480"
+    for ending, key in {"": "seconds", f", {tiles.KEEPING}": "seconds_keeping_memory"}.items():
+        ratio = found["ratios"][f"{tiles.TENFOLD}/windows time{ending}"]
+        assert ratio == large[key][0] / small[key][0]
