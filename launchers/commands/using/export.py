@@ -286,6 +286,7 @@ def _weights(arguments: argparse.Namespace, *, generates: bool) -> int:
     from pvvae.pretrained.runs import checkpoint_of, vae_config
     from pvvae.pretrained.scored_runs import holds_runs, scored_generator
     from pvvae.pretrained.stored_facts import WeightFacts, network_metadata, prediction_metadata
+    from pvvae.pretrained.vae_folder import is_published
     from pvvae.run.folder import is_run, run_of
     from pvvae.vae.predictor import prediction_facts
 
@@ -296,6 +297,10 @@ def _weights(arguments: argparse.Namespace, *, generates: bool) -> int:
     if generates and not is_run(run_of(run)):
         raise ConfigError(
             f"{run}: has no checkpoints; export it to a folder, with --format diffusers"
+        )
+    if is_published(run) or str(run).startswith(("box:", "hub:")):
+        raise ConfigError(
+            f"{run}: has no checkpoints; export it to a folder, with --format pretrained"
         )
     found = checkpoint_of(run, arguments.step)
     name = arguments.network or ("vae" if "vae" in networks_in(found.folder) else "denoiser")

@@ -199,3 +199,10 @@ def test_a_published_vae_has_one_set_of_weights_and_statistics(
 def test_latents_that_are_none(vae_run: Path, tmp_path: Path, told: Told) -> None:
     words = ["export", vae_run, tmp_path / "out", "--format", "pretrained", "--latents", vae_run]
     assert told(*words) == f"{vae_run}: is a run of stage predictive; name one of extract_latents"
+
+
+def test_a_vae_without_checkpoints_is_told_a_format_that_works(folder, told, tmp_path):
+    for number, source in enumerate(["box:vit_plus", folder]):
+        *_, option, format = told("export", source, tmp_path / "vae.safetensors").split()
+        assert option == "--format"
+        run("export", source, tmp_path / str(number), option, format)
