@@ -27,10 +27,13 @@ DECODERS = RESULTS / "decoder-balls"
 BASELINE, PAPER = "Reconstruction only", "Paper's objective"
 PARTS = ("Differences only", "Dropped but not predicted")
 BALL_ROWS = (BASELINE, *PARTS, PAPER, "Recoded control")
+PLUS, PLUS_BALLS = RESULTS / "vit-plus", RESULTS / "vit-plus-balls"
+"""Two studies that share one table."""
 STUDIES = sorted(
-    {path.parent for path in RESULTS.glob("*/outcomes")} - {RECIPE, PREDICTION, DECODERS}
+    {path.parent for path in RESULTS.glob("*/outcomes")}
+    - {RECIPE, PREDICTION, DECODERS, PLUS, PLUS_BALLS}
 )
-PAGES = [ROOT / "docs/results.md", *sorted(RESULTS.glob("*.md"))]
+PAGES = [ROOT / "docs/results.md", ROOT / "docs/transformer.md", *sorted(RESULTS.glob("*.md"))]
 SECTIONS = [text for page in PAGES for text in re.split(r"\n#+ ", page.read_text())]
 WARNINGS = {
     "backbones_muon": "its rows do not get equal compute",
@@ -246,3 +249,39 @@ def test_the_speed_of_windows_is_the_stored_one():
     assert f"{speed:.1f} times as fast" in page and f"{time:.1f} times the time" in page
     assert f"{ratios['ten times the pixels/windows peak memory']:.1f} times the memory" in page
     assert "ratios are {:.1f} and {:.1f}".format(*map(ratios.get, names)) in page
+
+
+def test_the_changes_from_vit_to_vit_plus_are_those_of_both_reports(tmp_path):
+    reported = set()
+    for study in (PLUS, PLUS_BALLS):
+        out = tmp_path / study.name
+        assert cli.main(["study", str(study / "study.yaml"), "--report", "--out", str(out)]) == 0
+        page = (out / "study.md").read_text()
+        assert "6 of 6 runs" in page
+        reported |= changes(page)
+    quoted = changes(citing(PLUS.name))
+    assert len(quoted) == 7 and quoted <= reported
+
+
+@pytest.mark.parametrize(
+    ("study", "measure", "start", "digits"),
+    [
+        (PLUS, "psnr", "psnr_untrained", 1),
+        (PLUS, "lpips", "lpips_untrained", 3),
+        (PLUS, "prediction", "prediction_untrained", 2),
+        (PLUS, "seam", "start_seam", 2),
+        (PLUS, "whole", "whole_start", 1),
+        (PLUS_BALLS, "psnr", "psnr_untrained", 1),
+        (PLUS_BALLS, "path", None, 2),
+    ],
+)
+def test_the_table_of_vit_and_vit_plus_has_the_stored_means(study, measure, start, digits):
+    cells = []
+    for backbone in ("vit", "vit_plus"):
+        seeds = [one for one in read_outcomes(study) if one.arm["backbone"] == backbone]
+        last = np.mean([one.values[measure] for one in seeds])
+        first = np.mean(
+            [one.values[start] if start else one.curves[measure][0][1] for one in seeds]
+        )
+        cells.append(f"{last:.{digits}f} ({first:z.{digits}f})")
+    assert f"| {' | '.join(cells)} |" in citing(study.name)

@@ -45,10 +45,10 @@ measures:
   real_seam: {stage: frames, value: real_seam, label: seam ratio of real frames}
   pca_seam: {stage: frames, value: pca_seam, label: seam ratio of the PCA}
   start_seam: {stage: frames, value: untrained_seam, label: seam ratio at step 0}
-  whole: {stage: frames, value: whole_psnr, label: PSNR of whole large frames, better: higher}
-  tiles: {stage: frames, value: best_tiles_psnr, label: PSNR with the best tiles, better: higher}
+  whole: {stage: frames, value: whole_psnr, label: PSNR of whole large frames, unit: dB, better: higher}
+  tiles: {stage: frames, value: best_tiles_psnr, label: PSNR with the best tiles, unit: dB, better: higher}
   whole_pca: {stage: frames, value: pca_psnr, label: PSNR of the PCA on large frames, better: higher}
-  whole_start: {stage: frames, value: untrained_psnr, label: PSNR of large frames at step 0, better: higher}
+  whole_start: {stage: frames, value: untrained_psnr, label: PSNR of large frames at step 0, unit: dB, better: higher}
 claims:
   - {subject: vit_plus, measure: psnr, arm: vit_plus}
   - {subject: vit_plus, measure: lpips, arm: vit_plus}
