@@ -11,6 +11,7 @@ import numpy as np
 import pytest
 
 from launchers import cli, memory_budget
+from pvvae import accelerator
 from pvvae.autoencoder import long_video
 from pvvae.data.video.video import iterate_video, read_video, write_video
 from pvvae.workflows.plan import reconstruction
@@ -97,7 +98,7 @@ def test_freed_memory_is_kept_only_where_it_is_plentiful(
     budget, times, only_tensors, give, monkeypatch, tmp_path
 ):
     calls = []
-    monkeypatch.setattr("pvvae.accelerator.keep_freed_memory", lambda: calls.append(budget))
+    monkeypatch.setattr(accelerator, "keep_freed_memory", lambda: calls.append(budget))
     give("reconstruct", squares(tmp_path, 9, 128, 256), "box:pca", "--memory", budget)
     assert len(calls) == times
 
