@@ -28,6 +28,7 @@ from pvvae.distributed import visible_cores
 from pvvae.errors import ConfigError, one_line
 from pvvae.files import in_units
 from pvvae.run.declarations import interface_of
+from pvvae.run.folder import checkpoint_folders
 from pvvae.run.interface import NETWORKS
 from pvvae.training.monitoring.gpus import DEVICES, Device
 from pvvae.vae.config import VAETrainingConfig
@@ -191,6 +192,8 @@ def job_cost(job: Job, place: Place, earlier: Mapping[Path, Any]) -> JobCost:
     placed = JobCost(job=job, nodes=nodes, processes=processes, gpus=nodes * processes * uses_gpus)
     if command.hostfile is not None:
         return replace(placed, note=f"it runs on the machines of {command.hostfile}")
+    if _awaits_teacher(job.config, earlier):
+        return replace(placed, note="an earlier job has yet to train its teacher")
     device = place.device or DEVICES[PAPER_GPU]
     machines = Machines(nodes=nodes, gpus=processes, device=device, fraction=FRACTION)
     try:
@@ -208,6 +211,14 @@ def job_cost(job: Job, place: Place, earlier: Mapping[Path, Any]) -> JobCost:
         return placed
     hours = cost.hours * (1 - planned.waiting) / (1 - placed.waiting)
     return replace(placed, cost=replace(cost, hours=hours))
+
+
+def _awaits_teacher(config: Any, earlier: Mapping[Path, Any]) -> bool:
+    """Whether a stage's teacher is the run of an earlier job, and cannot be opened yet."""
+    if not (isinstance(config, VAETrainingConfig) and isinstance(config.teacher, str)):
+        return False
+    teacher = Path(config.teacher).absolute()
+    return teacher in earlier and not checkpoint_folders(teacher / "checkpoints")
 
 
 def _scaled(first: JobCost, job: Job, earlier: dict[Path, Any]) -> JobCost:

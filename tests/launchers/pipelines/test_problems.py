@@ -130,6 +130,16 @@ def test_the_papers_pipeline_passes_its_check_on_prepared_videos(shards, started
     assert any("decoder_finetune" in str(command) for command in started)
 
 
+def test_a_teacher_that_an_earlier_job_trains_is_not_called_missing(config, started, capsys):
+    path = written(
+        f"pvvae train {config} run=runs/a", f"pvvae train {config} run=runs/b teacher=runs/a"
+    )
+    assert cli.main(["pipeline", path]) == 0
+    said = "".join(capsys.readouterr())
+    assert "yet to train its teacher" in said and "no such run folder" not in said
+    assert len(started) == 2
+
+
 def test_a_full_disk_is_refused_and_a_tight_one_is_a_warning(config, monkeypatch, told, capsys):
     path = written(f"pvvae train {config} run=runs/a")
     (job,) = job_costs(read_pipeline(Path(path)), Place(device=None))
