@@ -23,7 +23,7 @@ PREDICTION = RESULTS / "prediction-mini"
 """A study whose main measure fails its positive control."""
 BALLS = RESULTS / "prediction-balls"
 DECODERS = RESULTS / "decoder-balls"
-"""A study that lacks seeds, so that no figure of it is cited."""
+"""A study that scores the same sampled latents through two decoders."""
 BASELINE, PAPER = "Reconstruction only", "Paper's objective"
 PARTS = ("Differences only", "Dropped but not predicted")
 BALL_ROWS = (BASELINE, *PARTS, PAPER, "Recoded control")
@@ -129,17 +129,24 @@ def first_crossing(curve, target):
     return np.exp(np.interp(target, errors[[at, at - 1]], np.log(steps[[at, at - 1]])))
 
 
-def change_of_steps(row, against=BASELINE, measure="path", sign=1):
-    """The main measure on balls and its interval, computed independently of the page."""
+def log_ratios_of_steps(row, against, measure, sign, study):
     paired = []
-    for pair in zip(outcomes_of(row, BALLS), outcomes_of(against, BALLS), strict=True):
+    for pair in zip(outcomes_of(row, study), outcomes_of(against, study), strict=True):
         own, baseline = (np.array(outcome.curves[measure]) * (1, sign) for outcome in pair)
         reached = min(error for _, error in own) <= baseline[-1][1]
         target = (baseline if reached else own)[-1][1]
         paired.append(np.log(first_crossing(own, target) / first_crossing(baseline, target)))
     assert len(paired) == 5
-    figures = [np.mean(paired), *stats.ttest_1samp(paired, 0).confidence_interval()]
-    return 100 * np.expm1(figures)
+    return np.array(paired)
+
+
+def with_interval(paired):
+    return np.array([np.mean(paired), *stats.ttest_1samp(paired, 0).confidence_interval()])
+
+
+def change_of_steps(row, against=BASELINE, measure="path", sign=1):
+    """The main measure on balls and its interval, computed independently of the page."""
+    return 100 * np.expm1(with_interval(log_ratios_of_steps(row, against, measure, sign, BALLS)))
 
 
 def in_percent(figures):
@@ -178,6 +185,40 @@ def test_the_table_on_balls_has_the_stored_means(row):
     cells = [f"{by_seed(row, name, BALLS).mean():.2f}" for name in scores]
     cells += [f"{by_seed(row, name, BALLS).mean():.1f}" for name in ("position", "psnr")]
     assert f"| {row} | {' | '.join(cells)} |" in citing(BALLS.name)
+
+
+def test_the_verdict_on_decoders_follows_from_the_stored_curves(tmp_path):
+    text, file = citing(DECODERS.name), DECODERS / "study.yaml"
+    ratios = [log_ratios_of_steps(PAPER, BASELINE, y, 1, DECODERS) for y in ("fresh_path", "path")]
+    fresh, own = (-100 * np.expm1(with_interval(one))[[0, 2, 1]] for one in ratios)
+    assert f"still needs {in_percent(fresh)} fewer steps" in text and all(ratios[0] < 0)
+    assert f"it needs {in_percent(own)} fewer" in text
+    points = with_interval(100 * (np.exp(ratios[0]) - np.exp(ratios[1])))
+    assert "{:.0f} [{:.0f}, {:.0f}] percentage points".format(*points) in text
+    assert f"becomes {fresh[0]:.0f}% with decoders" in (ROOT / "README.md").read_text()
+    assert cli.main(["study", str(file), "--report", "--out", str(tmp_path)]) == 0
+    page = (tmp_path / "study.md").read_text()
+    assert "10 of 10 runs" in page and in_percent(fresh) in changes(page)
+
+
+def mean_of_decoders(row, measure):
+    return by_seed(row, measure, DECODERS).mean()
+
+
+def test_the_fresh_decoders_meet_the_limits_of_the_design():
+    for measure, limit in (("fresh_psnr", 1.0), ("fresh_floor", 0.1)):
+        assert abs(mean_of_decoders(PAPER, measure) - mean_of_decoders(BASELINE, measure)) <= limit
+    for row in (BASELINE, PAPER):
+        assert mean_of_decoders(row, "fresh_jump") >= 0.9 * mean_of_decoders(row, "planted")
+
+
+@pytest.mark.parametrize("row", [BASELINE, PAPER])
+@pytest.mark.parametrize(("decoder", "prefix"), [("fresh", "fresh_"), ("own", "")])
+def test_the_table_of_decoders_has_the_stored_means(row, decoder, prefix):
+    digits = {"path": 2, "good": 2, "speed": 2, "psnr": 1, "floor": 2}
+    cells = [f"{mean_of_decoders(row, prefix + name):.{n}f}" for name, n in digits.items()]
+    remains = mean_of_decoders(row, f"{prefix}jump") / mean_of_decoders(row, "planted")
+    assert f"| {row} | {decoder} | {' | '.join(cells)} | {remains:.2f} |" in citing(DECODERS.name)
 
 
 def test_the_stored_cells_on_balls_are_those_of_the_shipped_design(tmp_path, monkeypatch, capsys):
