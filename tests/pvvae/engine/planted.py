@@ -87,7 +87,8 @@ def build(stage, precision, offload):
         ema_decay=DECAY,
         persistent_elements=0 if precision == "fp32" else 100,
     )
-    return Engine(Planted(), config=config, optimizer=MUON, accumulation=2)
+    network = Planted()
+    return Engine(network, config=config, optimizer=MUON, accumulation=2, frozen=network["frozen"])
 
 
 def train(engine, steps):
