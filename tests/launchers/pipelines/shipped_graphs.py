@@ -84,10 +84,11 @@ def _request(job):
     return list(resources.for_stage(NODES, job.plain, processes=None)) if job.plain else None
 
 
-def study_runs(name):
+def study_runs(name, words=()):
     """For each address of the first seed, its folder and the addresses that it waits for."""
     # A study that a release began is read without the measurements that were added since.
-    tasks = read(SHIPPED_CONFIGS / name, ["added=null"], seeds=[0], only=None).expansion.tasks
+    words = ["added=null", *words]
+    tasks = read(SHIPPED_CONFIGS / name, words, seeds=[0], only=None).expansion.tasks
     return {
         address[:16]: [str(task.folder), [other[:16] for other in task.waits_for]]
         for address, task in tasks.items()

@@ -11,6 +11,8 @@ RECORDED = json.loads(lzma.decompress(shipped_graphs.RECORD.read_bytes()))
 # That release missed one dependency: the PCA's evaluation reads RUN/baseline of another evaluation.
 RECORDED["pipelines"]["box/lapped/pipeline.yaml"][17][1].append(14)
 CURRENT_STUDIES = ("studies/prediction.yaml", "studies/table4.yaml", "studies/scaling_law.yaml")
+# That release left Muon's FLOPs out of the budgets, and a study that it began still does.
+AS_BEGUN = {"studies/backbones_muon.yaml": ["count_optimizer=false"]}
 
 
 @pytest.fixture(autouse=True)
@@ -36,4 +38,4 @@ def test_a_pipeline_has_the_same_folders_dependencies_and_requests(line):
     ],
 )
 def test_a_study_has_the_same_addresses_folders_and_dependencies(name):
-    assert shipped_graphs.study_runs(name) == RECORDED["studies"][name]
+    assert shipped_graphs.study_runs(name, AS_BEGUN.get(name, ())) == RECORDED["studies"][name]
