@@ -102,7 +102,7 @@ def test_bfloat16_makes_nearly_the_same(runs, shards, tmp_path):
 
 def test_one_process_is_no_sp_group(runs, shards, tmp_path):
     words = [f"latte={runs}/latte", f"vae={runs}/vae", "sequence_parallel=2"]
-    with pytest.raises(ConfigError, match=r"^sequence_parallel: one process cannot be parted"):
+    with pytest.raises(ConfigError, match=r"^sequence_parallel: one process cannot be divided"):
         run_stage("generate", shards, tmp_path, *words)
 
 
