@@ -5,12 +5,14 @@ import re
 
 import pytest
 
+from pvvae.errors import ConfigError
+from tools.fuzz import trial
 from tools.fuzz.__main__ import KINDS, fuzz
 from tools.fuzz.configs import HANDMADE, NAME, Configs
 from tools.fuzz.trial import Tally, attempt
 
 INPUTS = {"configs": 400, "runs": 40}
-"""Number of inputs of a kind; of other kinds 150. Ours: a minute in all."""
+"""Number of inputs of a kind; of other kinds 150. Ours: a few minutes in all."""
 
 
 @pytest.mark.matrix
@@ -38,3 +40,18 @@ def test_a_traceback_is_a_fault_and_a_refusal_is_none():
     attempt(lambda: 0, tally, "two")
     assert tally.faults[0].startswith("one: KeyError: 'x' (")
     assert (tally.done, tally.refused, len(tally.faults)) == (2, 0, 1)
+
+
+def test_only_an_input_that_is_taken_may_spend_time_on_estimates(monkeypatch):
+    clock, tally = [0], Tally()
+    monkeypatch.setattr(trial, "process_time", lambda: clock[0])
+
+    def read(seconds, *, is_valid):
+        clock[0] += seconds
+        if not is_valid:
+            raise ConfigError("steps: must be a number")
+
+    attempt(lambda: read(60, is_valid=True), tally, "taken", estimates=True)
+    attempt(lambda: read(9, is_valid=False), tally, "early", estimates=True)
+    attempt(lambda: read(11, is_valid=False), tally, "late", estimates=True)
+    assert tally.faults == ["late: refused only after more than 10 s"]

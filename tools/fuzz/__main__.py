@@ -68,7 +68,8 @@ def fuzz(
                     if seconds is not None and time.monotonic() - began > seconds:
                         break
                     read = source.make(draws(seed, kind, number), number)
-                    attempt(read, tally, f"{kind} {number} of seed {seed}")
+                    name = f"{kind} {number} of seed {seed}"
+                    attempt(read, tally, name, estimates=isinstance(source, Configs))
         finally:
             os.chdir(before)
     return tally

@@ -14,6 +14,7 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager, redirect_stderr, redirect_stdout
 from dataclasses import dataclass, field
 from pathlib import Path
+from time import process_time
 from types import FrameType
 from typing import Protocol
 
@@ -21,6 +22,11 @@ from pvvae.errors import LONGEST, ConfigError
 
 LONGEST_TIME = 10
 """Seconds that an input may take; the bar that users were promised."""
+LONGEST_ESTIMATE = 180
+"""Seconds that a valid config may take, since its dry run traces every network to estimate costs.
+
+Ours: three times what the scaling study takes on a slow core.
+"""
 WAITS = 30
 """Times as long that it may take by the clock on the wall. Ours: a busy machine."""
 MOST_MEMORY = 2**30
@@ -51,12 +57,22 @@ Reading = Callable[[], object]
 """Reads one input; a mistake in it is a ConfigError, or the status of a command."""
 
 
-def attempt(read: Reading, tally: Tally, name: str) -> None:
-    """Give ``read`` one input and count what came of it."""
+def attempt(read: Reading, tally: Tally, name: str, *, estimates: bool = False) -> None:
+    """Give ``read`` one input and count what came of it.
+
+    A reader that ``estimates`` costs has longer for an input that it takes, but not for a refusal.
+    """
+    began, refused = process_time(), tally.refused
+    _count(read, tally, name, LONGEST_ESTIMATE if estimates else LONGEST_TIME)
+    if tally.refused > refused and process_time() - began > LONGEST_TIME:
+        tally.faults.append(f"{name}: refused only after more than {LONGEST_TIME} s")
+
+
+def _count(read: Reading, tally: Tally, name: str, seconds: int) -> None:
     out, said = io.StringIO(), io.StringIO()
     tally.done += 1
     try:
-        with time_limit(LONGEST_TIME), redirect_stdout(out), redirect_stderr(said):
+        with time_limit(seconds), redirect_stdout(out), redirect_stderr(said):
             status = read()
     except ConfigError as error:
         tally.refused += 1
