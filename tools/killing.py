@@ -13,32 +13,47 @@ PATIENCE = 600.0
 """Seconds for a run to come to a moment, or to end; ours: many times what it takes."""
 LOOK = 0.002
 """Seconds between looks; a checkpoint of this size is written in some hundredths."""
+MOST_STEPS = 4
+"""Steps that a run may take before its kill is due; ours: two checkpoints."""
 
 
 class BrokenRunError(Exception):
     """Something is not as it must be."""
 
 
-def until(moment: str, run: Path, process: "subprocess.Popen[bytes]", draw: random.Random) -> bool:
-    """Wait for the moment to kill at; False if the process ended first.
+def until(
+    moment: str, run: Path, process: "subprocess.Popen[bytes]", draw: random.Random, *, start: int
+) -> bool:
+    """Wait for the moment to kill a run that starts from a step; False if the process ended first.
 
     Raises:
         BrokenRunError: if the moment does not come.
     """
-    old = {*partials(run)}
-    lines = run / "metrics.jsonl"
-    before = lines.stat().st_mtime if lines.exists() else 0.0
-    comes: dict[str, Callable[[], bool]] = {
-        "starting": lambda: True,
-        "training": lambda: lines.exists() and lines.stat().st_mtime > before,
-        "writing": lambda: bool({*partials(run)} - old),
+    # Steps are counted instead of seconds, so that a run gets ahead on a slow machine too.
+    logged = has_logged(run, start + draw.randint(1, MOST_STEPS))
+    # A run that starts also makes an unfinished checkpoint, to see that it can write one.
+    awaited: dict[str, list[Callable[[], bool]]] = {
+        "starting": [],
+        "training": [logged],
+        "writing": [logged, lambda: bool(partials(run))],
     }
-    # How much later: anywhere in a start, some steps, or what it takes to write a checkpoint.
-    later = {"starting": 15.0, "training": 5.0, "writing": 0.1}[moment] * draw.random()
-    if not _comes(comes[moment], process):
+    # How much later: anywhere in a start, within a step, or what it takes to write a checkpoint.
+    later = {"starting": 15.0, "training": 1.0, "writing": 0.1}[moment] * draw.random()
+    if not all(_comes(true, process) for true in awaited[moment]):
         return False
     end = time.monotonic() + later
     return _comes(lambda: time.monotonic() >= end, process)
+
+
+def has_logged(run: Path, step: int) -> Callable[[], bool]:
+    """A test of whether the run has logged a step, in which lines from before now do not count."""
+    lines = run / "metrics.jsonl"
+    before = lines.stat().st_mtime_ns if lines.exists() else 0
+    return lambda: (
+        lines.exists()
+        and lines.stat().st_mtime_ns > before
+        and f'{{"step": {step},' in lines.read_text()
+    )
 
 
 def _comes(true: Callable[[], bool], process: "subprocess.Popen[bytes]") -> bool:

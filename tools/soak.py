@@ -135,7 +135,7 @@ def kill_once(run: Path, shards: Path, *, number: int, seed: int) -> Kill | None
     had, log = newest(run), run.with_name(f"{run.name}.log")
     stale = {*partials(run)}  # until the next checkpoint what an earlier kill has left lies there
     with log.open("w") as file, running(run, shards, file) as process:
-        came = until(moment, run, process, draw)
+        came = until(moment, run, process, draw, start=had)
         went_on = went_on_from(log)
         if came:
             slay(process, victim, draw)

@@ -1,11 +1,14 @@
 """What ``make soak`` takes for broken; the kills themselves take it an hour."""
 
 import json
+import os
+import random
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 
-from tools import soak
+from tools import killing, soak
 from tools.killing import BrokenRunError, partials
 
 
@@ -50,3 +53,26 @@ def test_only_a_whole_checkpoint_counts(tmp_path):
 def test_where_a_run_went_on_from_is_what_it_said(text, step, tmp_path):
     (tmp_path / "log").write_text(text)
     assert soak.went_on_from(tmp_path / "log") == step
+
+
+@pytest.mark.parametrize("seed", range(8))
+def test_a_kill_while_writing_waits_for_new_steps_and_their_checkpoint(seed, tmp_path, monkeypatch):
+    lines, folder = tmp_path / "metrics.jsonl", tmp_path / "checkpoints"
+
+    def log(last):
+        lines.write_text("".join(json.dumps({"step": n, "mse": 1}) + "\n" for n in range(last + 1)))
+
+    log(6)  # a killed run logged these steps, but its newest checkpoint is of step 2
+    os.utime(lines, (1, 1))
+    events = [
+        lambda: (folder / ".step_00000000.partial").mkdir(parents=True),
+        lambda: (folder / ".step_00000000.partial").rmdir(),
+        *(lambda last=last: log(last) for last in range(2, 7)),
+        lambda: (folder / ".step_00000006.partial").mkdir(),
+    ]
+    clock = iter(range(100))
+    time = SimpleNamespace(sleep=lambda _: events.pop(0)(), monotonic=lambda: next(clock))
+    monkeypatch.setattr(killing, "time", time)
+    process = SimpleNamespace(poll=lambda: None)
+    assert killing.until("writing", tmp_path, process, random.Random(seed), start=2)
+    assert not events
