@@ -290,6 +290,13 @@ class Answer:
     targets: dict[str, Positive] = field(default_factory=dict)
     """Target loss for each scaling curve, for which the summary estimates the required size; by
     default 10% below the loss at the largest size."""
+    forecast: tuple[Positive, ...] = field(default=(), metadata={"omit_default": True})
+    """Amounts of data, in the unit of ``x``, for which each scaling curve's ``y`` is forecast. A
+    forecast is stored in the study's folder, and is tested once a row of that size is added."""
+
+    def __post_init__(self) -> None:
+        if self.forecast and not (self.kind == "scaling" or self.curves):
+            raise ConfigError("forecast: needs a scaling law; set kind: scaling, or remove it")
 
     def curve_of(self, arm: Arm) -> str | None:
         """Name of the scaling curve that a cell is on; None in a benchmark if it is on none."""
