@@ -1,12 +1,14 @@
 # What would twice the videos gain? One VAE, the Transformer or backbone=cnn, on five nested subsets of your videos.
 # Run: pvvae study configs/studies/data_size.yaml videos=DIR size=small
-# pipeline=FOLDER takes the videos and all settings from a pipeline. include=latte adds generation. It needs 16 training videos.
+# pipeline=FOLDER takes the videos and all settings from a pipeline. The default sizes need 16 training videos.
+# "subsets=[8, 32, 128]" chooses other sizes, and forecast=1000 stores a forecast for that many videos.
+# include=baseline adds the VAE without prediction. include=latte adds generation, and with latte_videos=all only the VAE's data changes.
 title: What twice the videos would gain
 folder: runs/studies/data_size
 note: >-
   The rows differ only in their share of the training videos. All take the same steps, and are scored on the same held-out clips, with pixels
-  in [-1, 1]. Each seed draws its own nested subsets. No decoder is fine-tuned. More videos may gain more with longer training or a larger network.
-variables: {videos: data/mine, size: full, backbone: vit, pipeline: null}
+  in [-1, 1], or in [0, 1] for predicted frames. Each seed draws its own nested subsets. No decoder is fine-tuned. More videos may gain more with longer training or a larger network.
+variables: {videos: data/mine, size: full, backbone: vit, pipeline: null, subsets: null, forecast: null, latte_videos: null}
 pipelines: [runs/vit]
 seeds: [0, 1]
 stages:
@@ -33,8 +35,18 @@ answer: {kind: scaling, x: videos, y: mse, by: model, summary: true, doubling: t
 measures:
   mse: {stage: vae, of: held_out, value: mse}
   psnr: {stage: vae, of: held_out, value: psnr}
+  # These are optional, since earlier releases did not store them, and only balls have a position.
+  prediction: {stage: vae, of: held_out, value: prediction_mse, label: MSE of predicted frames, optional: true}
+  repeated: {stage: vae, of: held_out, value: repeated_mse, label: MSE of a repeated frame, optional: true}
+  position: {stage: vae, of: held_out, value: position_error, optional: true}
+  pca: {stage: vae, of: held_out, value: pca_psnr, better: higher, optional: true}
 optional:
-  latte:                         # each Latte learns from the videos that its VAE saw
+  baseline:                      # the first row of Table 4
+    factors:
+      model:
+        Without prediction: {vae: {objective.max_drop_ratio: 0.0, objective.weight_diff: 0.0}}
+    baseline: {model: Without prediction}
+  latte:                         # each Latte learns from the videos that its VAE saw, unless latte_videos=all
     stages:
       latents:
         config: configs/cnn/extract_latents.yaml
@@ -51,4 +63,4 @@ optional:
     measures:
       gfvd: {stage: generated, value: fvd}
     claims:
-      - {subject: Going from half of the videos to all, measure: gfvd, arm: {videos: all}, against: {videos: 1/2}}
+      - {subject: Going from half of the videos to all, measure: gfvd, arm: {model: VAE, videos: all}, against: {model: VAE, videos: 1/2}}

@@ -41,6 +41,10 @@ from pvvae.workflows.study.spec.variations import (
 
 # --- Configs and commands
 
+SUBSET_COMMAND, BY_FRACTION = "pvvae data subset ", "--fraction {fraction}"
+COUNT = "count"
+"""A row may set this key in place of ``fraction``, in a stage that takes a subset."""
+
 
 def config_path(entry: StageEntry, sets: Sets) -> Path:
     """The path of a stage's YAML file, or of the file that a factor puts in its place."""
@@ -54,9 +58,11 @@ def command_words(entry: StageEntry, sets: Sets, *, run: str, seed: int | None) 
         ConfigError: for a placeholder that ``set`` does not fill, or quotes that do not close.
     """
     assert entry.command is not None
-    values = {**sets, "run": run, "seed": seed}
+    values, command = {**sets, "run": run, "seed": seed}, entry.command
+    if COUNT in sets and command.startswith(SUBSET_COMMAND):
+        command = command.replace(BY_FRACTION, f"--count {{{COUNT}}}")
     try:
-        _, *words = shlex.split(entry.command)
+        _, *words = shlex.split(command)
         return tuple(word.format_map(values) for word in words)
     except KeyError as error:
         raise ConfigError(

@@ -1,23 +1,140 @@
-"""Leaving out the subsets of a study that would hold none of the user's videos."""
+"""The rows of a study that train on subsets of the videos, and the variables that choose them."""
 
 import math
+from collections.abc import Mapping
 from contextlib import suppress
 from dataclasses import replace
+from fractions import Fraction
+from pathlib import Path
+from typing import Any
 
 import numpy as np
 
 from launchers import cli
 from launchers.recipe import Recipe
 from launchers.recipe.prepared import list_sources
+from launchers.studies.resolver import BY_FRACTION, COUNT, SUBSET_COMMAND
 from pvvae.data.shards.index import ShardIndex
 from pvvae.data.shards.subset import parse_fraction
-from pvvae.errors import ConfigError
+from pvvae.errors import ConfigError, quoted
 from pvvae.workflows.study.scaling.power_law_analysis import FEWEST
+from pvvae.workflows.study.spec.entries import ClaimEntry, Sets
 from pvvae.workflows.study.spec.study import Study
 
-COMMAND = "pvvae data subset "
+SUBSETS, LATTE_VIDEOS = "subsets", "latte_videos"
+"""Variables that a study of subsets may declare."""
+ALL, FRACTION = "all", "fraction"
 HELD_OUT = 0.1
 """Share of the videos that ``pvvae data prepare`` holds out by default."""
+
+Amount = int | Fraction
+"""A number of videos, or a share of them."""
+
+
+# --- The variables
+
+
+def with_subsets(study: Study, variables: Mapping[str, Any]) -> Study:
+    """Apply ``subsets`` and ``latte_videos``, if the study declares them and has such a factor.
+
+    Raises:
+        ConfigError: for a value that cannot be read.
+    """
+    if (place := _sizing(study)) is None:
+        return study
+    if variables.get(SUBSETS) is not None:
+        study = _with_rows(study, *place, _amounts(variables[SUBSETS]))
+    if variables.get(LATTE_VIDEOS) is not None:
+        study = _with_latte_videos(study, place[1], variables[LATTE_VIDEOS])
+    return study
+
+
+def _sizing(study: Study) -> tuple[str, str] | None:
+    """The factor that sets the size of a subset, and the stage that takes that subset."""
+    for stage, entry in study.stages.items():
+        if (entry.command or "").startswith(SUBSET_COMMAND) and BY_FRACTION in str(entry.command):
+            for factor, values in study.factors.items():
+                if any({FRACTION, COUNT} & sets.get(stage, {}).keys() for sets in values.values()):
+                    return factor, stage
+    return None
+
+
+def _amounts(given: Any) -> list[Amount]:
+    """Read ``subsets``. A whole number is a count, so 1 is one video, and 1.0 is all of them."""
+    amounts: list[Amount] = []
+    for value in given if isinstance(given, list | tuple) else str(given).split(","):
+        word, amount = str(value).strip(), None
+        with suppress(ConfigError):
+            amount = Fraction(1) if word == ALL else parse_fraction(word)
+        if not amount or (amount > 1 and amount.denominator != 1):
+            raise ConfigError(
+                f"{SUBSETS}: takes numbers of videos, fractions up to 1 or {ALL}, as in "
+                f'"{SUBSETS}=[8, 32, 1/2, {ALL}]"; got {quoted(value)}'
+            )
+        amounts.append(int(amount) if word.isdecimal() or amount > 1 else amount)
+    labels = [_label(amount) for amount in amounts]
+    if not labels:
+        raise ConfigError(f"{SUBSETS}: the list is empty; name some sizes, or leave it out")
+    if twice := next((label for label in labels if labels.count(label) > 1), None):
+        raise ConfigError(f"{SUBSETS}: {twice} is listed twice; remove one")
+    return sorted(amounts, key=lambda amount: (isinstance(amount, Fraction), amount))
+
+
+def _label(amount: Amount) -> str:
+    if isinstance(amount, int):
+        return f"{amount} video{'' if amount == 1 else 's'}"
+    return ALL if amount == 1 else str(amount)
+
+
+def _source(study: Study, stage: str) -> Any:
+    """The clips of which a stage takes its subset, as the study's file names them."""
+    entry = study.stages[stage]
+    word = str(entry.command).removeprefix(SUBSET_COMMAND).split()[0]
+    return entry.set.get(word.strip("{}"), word)
+
+
+def _with_rows(study: Study, factor: str, stage: str, amounts: list[Amount]) -> Study:
+    """Replace the values of the factor, and keep the claims whose rows are still there."""
+    # All videos are read without a subset, so that the runs of pipelines and studies are reused.
+    whole: dict[str, Sets] = {
+        name: {key: _source(study, stage) for key in keys}
+        for name, entry in study.stages.items()
+        if (keys := [key for key, value in entry.set.items() if value == f"${stage}"])
+    }
+    rows: dict[str, dict[str, Sets]] = {}
+    for amount in amounts:
+        label = _label(amount)
+        size = {COUNT: amount} if isinstance(amount, int) else {FRACTION: label}
+        rows[label] = whole if label == ALL else {stage: size}
+
+    def is_kept(claim: ClaimEntry) -> bool:
+        named = (
+            side if isinstance(side, str) else side.get(factor)
+            for side in (claim.arm, claim.against)
+        )
+        return all(label is None or label in rows for label in named)
+
+    return replace(
+        study,
+        factors=study.factors | {factor: rows},
+        baseline=study.baseline | {factor: list(rows)[-1]},
+        claims=tuple(filter(is_kept, study.claims)),
+    )
+
+
+def _with_latte_videos(study: Study, stage: str, choice: Any) -> Study:
+    """Let the latents be those of all videos, whichever subset their VAE has learned from."""
+    if choice not in (ALL, "subset"):
+        raise ConfigError(f"{LATTE_VIDEOS}: must be {ALL} or subset, got {quoted(choice)}")
+    if (entry := study.stages.get("latents")) is None:
+        raise ConfigError(f"{LATTE_VIDEOS}: the study trains no Latte; add include=latte")
+    if choice != ALL:
+        return study
+    entry = replace(entry, set=entry.set | {"train": _source(study, stage)})
+    return replace(study, stages=study.stages | {"latents": entry})
+
+
+# --- Subsets that the videos cannot fill
 
 
 def without_empty_subsets(study: Study, recipe: Recipe) -> Study:
@@ -26,25 +143,33 @@ def without_empty_subsets(study: Study, recipe: Recipe) -> Study:
     The recipe gets a note that names them. A study that lists its cells or curves is left as it is.
 
     Raises:
-        ConfigError: if too few subsets remain to say what twice the videos would gain.
+        ConfigError: if a row asks for more videos than there are, or if too few subsets remain to
+            say what twice the videos would gain.
     """
     commands = {name: entry.command or "" for name, entry in study.stages.items()}
     stages = [
-        n for n, words in commands.items() if words.startswith(COMMAND) and "--videos" in words
+        name
+        for name, words in commands.items()
+        if words.startswith(SUBSET_COMMAND) and "--videos" in words
     ]
     if not stages or recipe.problems or recipe.train is None or study.cells or study.answer.curves:
         return study
     count, factors = training_videos(recipe), {}
     for factor, values in study.factors.items():
+        sizes = {
+            label: [sets[stage] for stage in stages if stage in sets]
+            for label, sets in values.items()
+        }
+        _check_counts([one[COUNT] for own in sizes.values() for one in own if COUNT in one], recipe)
         empty = [
             label
-            for label, sets in values.items()
-            if any(_is_empty(sets.get(stage, {}).get("fraction"), count) for stage in stages)
+            for label, own in sizes.items()
+            if any(_is_empty(sets.get(FRACTION), count) for sets in own)
         ]
         factors[factor] = {label: sets for label, sets in values.items() if label not in empty}
-        if empty and study.answer.doubling and len(factors[factor]) < FEWEST:
-            shares = (values[label].get(stage, {}) for label in empty for stage in stages)
-            least = min(parse_fraction(str(sets.get("fraction", 1))) for sets in shares)
+        if empty and len(factors[factor]) < (FEWEST if study.answer.doubling else 1):
+            shares = (sets for label in empty for sets in sizes[label])
+            least = min(parse_fraction(str(sets.get(FRACTION, 1))) for sets in shares)
             raise ConfigError(
                 f"videos: about {count} are for training, but a share of {least} needs "
                 f"{math.ceil(1 / least)}; add videos, or cut long ones into several files"
@@ -57,6 +182,25 @@ def without_empty_subsets(study: Study, recipe: Recipe) -> Study:
     return replace(study, factors=factors)
 
 
+def _check_counts(counts: list[Any], recipe: Recipe) -> None:
+    """Refuse more videos than there can be, and warn of more than there probably are."""
+    if not (largest := max((one for one in counts if isinstance(one, int)), default=0)):
+        return
+    likely, most = videos_for_training(recipe)
+    remedy = f"list at most {likely:,}, or {ALL}"
+    if largest > most:
+        about = "" if likely == most else "about "
+        raise ConfigError(
+            f"{SUBSETS}: asks for {largest:,} videos, but {about}{likely:,} are for training; "
+            f"{remedy}"
+        )
+    if largest > likely:
+        recipe.notes.append(
+            f"{SUBSETS}: asks for {largest:,} videos, but only about {likely:,} will be for "
+            f"training, so that row may fail; {remedy}"
+        )
+
+
 def _is_empty(fraction: object, count: int) -> bool:
     with suppress(ConfigError):  # the command refuses what is no fraction
         return parse_fraction(str(fraction)) * count < 1
@@ -65,11 +209,30 @@ def _is_empty(fraction: object, count: int) -> bool:
 
 def training_videos(recipe: Recipe) -> int:
     """The number of training videos. If the study prepares them, this is always an estimate."""
+    likely, most = _before_preparing(recipe)
+    return likely if most else _prepared_videos(recipe)
+
+
+def videos_for_training(recipe: Recipe) -> tuple[int, int]:
+    """The likely and the largest possible number of training videos; equal once it is known."""
+    if Path(str(recipe.train)).is_dir():
+        with suppress(ConfigError):  # an interrupted preparation has no index yet
+            return (count := _prepared_videos(recipe)), count
+    likely, most = _before_preparing(recipe)
+    return (likely, most) if most else ((count := _prepared_videos(recipe)), count)
+
+
+def _before_preparing(recipe: Recipe) -> tuple[int, int]:
+    """The estimated training videos, and all videos; zeros if the study does not prepare them."""
     for words in recipe.preparations:
         if recipe.train == f"{words[3]}/train":
             arguments = cli.parse(words)
             if words[1] == "shapes":
-                return int(arguments.clips)
+                return int(arguments.clips), int(arguments.clips)
             count = len(list_sources(arguments).sources)
-            return count - math.ceil(count * (arguments.held_out_fraction or HELD_OUT))
+            return count - math.ceil(count * (arguments.held_out_fraction or HELD_OUT)), count
+    return 0, 0
+
+
+def _prepared_videos(recipe: Recipe) -> int:
     return len(np.unique(ShardIndex.open(str(recipe.train), cut=True).column("source")))

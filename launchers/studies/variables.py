@@ -21,7 +21,7 @@ from launchers.shipped_configs import config_named
 from launchers.slurm.resources import over_defaults
 from launchers.studies.origins import StatedSets, attributed
 from launchers.studies.resolver import is_relative
-from launchers.studies.subsets import without_empty_subsets
+from launchers.studies.subsets import with_subsets, without_empty_subsets
 from pvvae import config as codec
 from pvvae.addresses import is_remote
 from pvvae.config.layers import Change, found_at, user_wins, users_values
@@ -184,14 +184,18 @@ def read_with_variables(path: Path, words: Sequence[str]) -> tuple[Study, Stated
     conditions = Conditions(adapted=len(own) < len(words), size=asked, on_balls=on_balls)
     merged = merge_study(path, own, conditions)
     study = decode_study(merged.data, path)
+    placeholders = {
+        name: keys.pop(name, value)
+        for name, value in study.variables.items()
+        if not is_variable(name)
+    }
+    with prefixed(str(path)):
+        study = with_subsets(study, placeholders)
     if (pipeline := study.variables.get(PIPELINE) if pipeline is None else pipeline) is not None:
         if typed:
             raise ConfigError(f"{next(iter(typed))}: comes from {pipeline}; leave one of them out")
         study = on_pipeline(study, Path(str(pipeline)).expanduser())
     chosen = {name: str(value) for name, value in study.variables.items() if is_variable(name)}
-    placeholders = {
-        name: keys.pop(name, value) for name, value in study.variables.items() if name not in chosen
-    }
     variables = chosen | typed
     size = _kind_of(variables.get("size", "full"), path)
     labels = (size, f"{variables.get('backbone')}_{size}", f"{size}_{variables.get('optimizer')}")

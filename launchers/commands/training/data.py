@@ -19,6 +19,7 @@ SUBSET = """\
 examples:
   pvvae data subset data/lapped_cpu/train --fraction 1/8 --out data/eighth
   pvvae data subset data/lapped_cpu/train --fraction 0.25 --seed 1 --out data/quarter
+  pvvae data subset data/lapped_cpu/train --count 8 --videos --out data/eight
 
 Samples are ranked by a hash of seed and key, and the lowest are taken: of one seed, each subset
 lies within every larger one. Nothing is copied: DIR has links to the tars, an index of the samples
@@ -149,8 +150,10 @@ def add_subset(commands: "Commands") -> None:
     subset.add_argument(
         "shards", type=folder_here, metavar="SHARDS", help="folder of prepared clips"
     )
-    subset.add_argument(
-        "--fraction", required=True, metavar="PART", help="how much to take, such as 1/8 or 0.125"
+    amount = subset.add_mutually_exclusive_group(required=True)
+    amount.add_argument("--fraction", metavar="PART", help="how much to take, such as 1/8 or 0.125")
+    amount.add_argument(
+        "--count", type=number(Count), metavar="N", help="how many clips, or videos, to take"
     )
     subset.add_argument(
         "--videos", action="store_true", help="take whole source videos instead of single clips"
@@ -174,10 +177,14 @@ def add_subset(commands: "Commands") -> None:
 
 def _subset(arguments: argparse.Namespace) -> int:
     check_data_folder(arguments.out, sources=[arguments.shards])
-    from pvvae.data.shards.subset import make_subset, parse_fraction, split_shards
+    from pvvae.data.shards.subset import fraction_of, make_subset, parse_fraction, split_shards
 
     folders = arguments.shards, arguments.out
-    how = {"fraction": parse_fraction(arguments.fraction), "seed": arguments.seed}
+    if arguments.count is None:
+        fraction = parse_fraction(arguments.fraction)
+    else:
+        fraction = fraction_of(arguments.shards, arguments.count, videos=arguments.videos)
+    how = {"fraction": fraction, "seed": arguments.seed}
     if arguments.split:
         train, held_out = split_shards(*folders, **how, videos=arguments.videos)
         print(f"{arguments.out}/train: {train}\n{arguments.out}/held_out: {held_out}")

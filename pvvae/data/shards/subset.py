@@ -65,6 +65,20 @@ def parse_fraction(word: str) -> Fraction:
     raise ConfigError(f"--fraction: must be a number such as 1/8 or 0.125, got {word!r}")
 
 
+def fraction_of(source: Path, count: int, *, videos: bool = False) -> Fraction:
+    """The fraction that takes exactly ``count`` samples of ``source``, or as many source videos.
+
+    Raises:
+        ConfigError: for no shards, or if they hold fewer.
+    """
+    index = ShardIndex.open(source)
+    total = len(np.unique(index.column("source"))) if videos else len(index)
+    if count > total:
+        unit = "videos" if videos else "samples"
+        raise ConfigError(f"--count: {source} has only {total:,} {unit}; ask for at most as many")
+    return Fraction(count, total)
+
+
 def make_subset(
     source: Path, out: Path, *, fraction: Fraction, seed: int, videos: bool = False
 ) -> Subset:

@@ -38,7 +38,7 @@ from pvvae.workflows.study.spec.study import Study
 
 def law_data(study: Study, cell: Trial) -> dict[str, float]:
     """The extra data that scaling laws need: the tokens seen, and the number of source videos."""
-    if study.answer.doubling and study.data is not None:
+    if study.answer.kind == "scaling" and study.data is not None and not study.laws:
         # A run counts its videos only if it trains on a subset.
         train = value_at(cell.runs[study.data].plain, "data.train")
         if train and (digest := index_digest(train)):
