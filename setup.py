@@ -22,7 +22,7 @@ setup(
     package_data={
         "arch": ["aliases.toml"],
         "pvvae.workflows.study.spec": ["*.json"],
-        "launchers.configs": ["**/*.yaml"],
+        "launchers.configs": ["**/*.yaml", "shipped.txt"],
         "pvvae.pretrained": ["models/*", "models/*/*", "models/*/*/*"],
         "pvvae.workflows.pages": ["*.css", "*.js"],
         "launchers": ["slurm.sbatch"],

@@ -5,7 +5,7 @@ import re
 import sys
 from pathlib import Path
 
-from pvvae.config.codec import SHIPPED_CONFIGS
+from pvvae.config.codec import SHIPPED_CONFIGS, shipped_name
 
 SUPERSEDED = re.compile(r"# Superseded by (configs/\S+\.yaml)\.")
 """How the first line of a superseded config begins."""
@@ -36,7 +36,7 @@ def typed_name(path: Path) -> str:
 
 def successor(path: Path) -> str | None:
     """The config that supersedes a shipped one; None for current configs and the user's own."""
-    if not path.is_file() or not path.resolve().is_relative_to(SHIPPED_CONFIGS.resolve()):
+    if not path.is_file() or not shipped_name(path):
         return None
     found = SUPERSEDED.match(path.read_text())
     return found[1] if found else None

@@ -125,7 +125,7 @@ def run_folder(path: Path, sets: Mapping[str, Any]) -> Path:
 
 def _read(path: Path, sets: Mapping[str, Any]) -> tuple[dict[str, Any], Request]:
     data = codec.apply_values(codec.read_yaml(path), sets)
-    request = request_of(path, sets)
+    request = request_of(path, sets, run=Path(str(data.get("run"))))
     return data | former_folders(data, request.stated), request
 
 

@@ -21,7 +21,7 @@ from launchers.recipe.optimizer import (
 )
 from launchers.recipe.sizes import Size, SizeFiles
 from pvvae import config as codec
-from pvvae.config.codec import SHIPPED_CONFIGS, find_config, shipped_name
+from pvvae.config.codec import SHIPPED_CONFIGS, find_config
 from pvvae.config.layers import (
     Change,
     Layer,
@@ -29,6 +29,7 @@ from pvvae.config.layers import (
     config_files,
     file_change,
     found_at,
+    is_ours,
     overlap,
     user_wins,
     users_values,
@@ -54,7 +55,7 @@ def sized(stages: Sequence[Stage], files: SizeFiles, variables: Mapping[str, str
     """
     bare = [_with_network(_bare(stage), variables) for stage in stages]
     main = backbone_of(bare).plain["backbone"]
-    file = next((str(path) for path, _ in files.files[::-1] if not shipped_name(path)), None)
+    file = next((str(path) for path, _ in files.files[::-1] if not is_ours(path)), None)
     names = set(program.names())
     if file:  # a study may lack stages that the size names
         absent = names - {stage.kind for stage in stages}
@@ -80,7 +81,8 @@ def _bare(stage: Stage) -> Stage:
     file that extends the paper's config, every value is the user's.
     """
     stage = replace(stage, sets={}, changes=())
-    if shipped_name(stage.config) or is_run(stage.config.parent):
+    in_run = is_run(stage.config.parent)
+    if (in_run and stage.config.name == "config.yaml") or is_ours(stage.config, misplaced=in_run):
         return stage
     papers = [SHIPPED_CONFIGS / network / f"{stage.kind}.yaml" for network in ("cnn", "vit")]
     bases = {file.resolve() for file, _ in config_files(stage.config)}

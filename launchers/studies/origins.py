@@ -2,19 +2,35 @@
 
 from collections import defaultdict
 from collections.abc import Callable, Iterator, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, replace
-from typing import Any
+from pathlib import Path
+from typing import TYPE_CHECKING, Any
 
 from launchers.studies.resolver import is_relative
 from pvvae.config import apply_values
-from pvvae.config.layers import Change, found_at, is_placeholder, user_wins, users_values
+from pvvae.config.layers import (
+    Change,
+    Rules,
+    found_at,
+    is_from_former_release,
+    is_placeholder,
+    user_wins,
+    users_values,
+)
 from pvvae.config.overrides import dotted, write_override
 from pvvae.errors import ConfigError
-from pvvae.workflows.study.outcomes import Arm, arm_name
+from pvvae.run.declarations import PROVENANCE
+from pvvae.run.folder import read_config
+from pvvae.workflows.study.outcomes import OUTCOMES, Arm, arm_name, read_outcome
 from pvvae.workflows.study.spec.entries import BASELINE, FLOPS, Sets
+from pvvae.workflows.study.spec.expansion import RUNS
 from pvvae.workflows.study.spec.sections import MergedStudy
 from pvvae.workflows.study.spec.study import Study
 from pvvae.workflows.study.spec.variations import RATE
+
+if TYPE_CHECKING:
+    from launchers.studies.request import StudyRequest
 
 
 def attributed(sets: Sets, places: Sequence[Change]) -> list[Change]:
@@ -122,3 +138,24 @@ class StatedSets:
     @property
     def _has_own_rows(self) -> bool:
         return any(one.author == "user" for one in self.merged.changes("factors"))
+
+
+def runs_kept(resolve: Callable[..., "StudyRequest"], asked: "StudyRequest") -> tuple[int, int]:
+    """How many of the runs that earlier releases began are in a study, and how many of their seeds.
+
+    The answer does not depend on the requested seeds, so all jobs of a study choose the same rules.
+    """
+    seeds: dict[str, Any] = {}
+    for file in asked.folder.glob(f"{RUNS}/*/*/{PROVENANCE}"):
+        if is_from_former_release(file, rules=Rules.V0_8):
+            with suppress(ConfigError):  # a damaged run is made again
+                seeds[file.parent.name] = read_config(file.parent).get("seed")
+    for file in asked.folder.glob(f"{OUTCOMES}/[!.]*.json"):
+        if is_from_former_release(file, rules=Rules.V0_8):
+            outcome = read_outcome(file)
+            seeds |= {Path(run).name: outcome.seed for run in outcome.runs.values()}
+    begun = {seed for seed in seeds.values() if isinstance(seed, int)}
+    if not begun <= {cell.seed for cell in asked.whole.cells}:
+        asked = resolve(seeds=sorted(begun), only=None)
+    runs = {task.folder.name for task in asked.whole.tasks.values()}
+    return len(runs & seeds.keys()), len(begun.intersection(asked.study.seeds))

@@ -9,6 +9,7 @@ Where ``extends: configs/...`` names no file relative to the YAML, it is the shi
 
 import dataclasses
 import difflib
+import functools
 import itertools
 import traceback
 import types
@@ -20,7 +21,7 @@ from typing import Annotated, Any, TypeVar, Union, get_args, get_origin
 from arch import ranges, registry
 from pvvae.config.deepspeed_file import DEEPSPEED_KEY, deepspeed_beside
 from pvvae.config.overrides import apply_values, merge
-from pvvae.config.reading import list_of_texts, read_config_file
+from pvvae.config.reading import list_of_texts, read_config_file, read_text
 from pvvae.errors import ConfigError, one_line, quoted, shown
 from pvvae.packages import HOME
 
@@ -29,22 +30,38 @@ from pvvae.packages import HOME
 PACKAGED = HOME.resolve() / "launchers" / "configs"
 """Where setup.py installs the configs, since ``site-packages/configs`` is another project's."""
 SHIPPED_CONFIGS = PACKAGED if PACKAGED.is_dir() else HOME.resolve() / "configs"
+SHIPPED_LIST = "shipped.txt"
+"""The file in that folder that lists our configs, since users save their own there too."""
 
 
 def find_config(name: str | Path, folder: Path = Path()) -> Path:
     """The file ``name`` relative to ``folder`` or, failing that, the shipped ``configs/...``."""
-    path, shipped = folder / name, SHIPPED_CONFIGS.parent / name
-    return shipped if not path.exists() and shipped_name(shipped) and shipped.is_file() else path
+    path, other = folder / name, SHIPPED_CONFIGS.parent / name
+    return other if not path.exists() and name_in_configs(other) and other.is_file() else path
 
 
-def shipped_name(path: Path) -> str | None:
-    """``configs/...`` for a shipped config, wherever it is installed; None for any other file."""
+def name_in_configs(path: Path) -> str | None:
+    """``configs/...`` for any file in the folder of the shipped configs, and otherwise None."""
     whole = path.resolve()
     return (
         whole.relative_to(SHIPPED_CONFIGS.parent).as_posix()
         if whole.is_relative_to(SHIPPED_CONFIGS)
         else None
     )
+
+
+def shipped_name(path: Path) -> str | None:
+    """``configs/...`` for a shipped config, wherever it is installed; None for any other file."""
+    name = name_in_configs(path)
+    return name if name and name.partition("/")[2] in _listed(SHIPPED_CONFIGS) else None
+
+
+@functools.cache
+def _listed(folder: Path) -> frozenset[str]:
+    """The shipped configs in a folder. Without the list, that is every config in it."""
+    if not (folder / SHIPPED_LIST).is_file():
+        return frozenset(path.relative_to(folder).as_posix() for path in folder.rglob("*.yaml"))
+    return frozenset(read_text(folder / SHIPPED_LIST).splitlines())
 
 
 # --- Reading, decoding and encoding

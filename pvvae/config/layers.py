@@ -1,7 +1,7 @@
 """The layers that a stage's settings come from, which of them wins, and each value's origin.
 
 A later layer wins over an earlier one, with one exception: a value of ours never replaces one that
-the user gave. Releases before 0.8.0 lacked that exception, and what they began goes on without it.
+the user gave. Earlier releases discarded some such values, and what they began goes on as it was.
 """
 
 import json
@@ -10,13 +10,14 @@ from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from contextvars import ContextVar
 from dataclasses import dataclass, field
+from enum import IntEnum
 from pathlib import Path
 from typing import Any, Literal, TypeVar
 
 import yaml
 
 from pvvae import formats
-from pvvae.config.codec import find_config, read_yaml, shipped_name
+from pvvae.config.codec import find_config, name_in_configs, read_yaml, shipped_name
 from pvvae.config.deepspeed_file import deepspeed_beside
 from pvvae.config.overrides import apply_values, dotted, expanded, write_override
 from pvvae.config.reading import read_config_file, read_object
@@ -83,7 +84,7 @@ def file_change(layer: Layer, file: Path, sets: Mapping[str, Any], section: str 
     """The values that a file gives. They are the user's unless the file is shipped."""
     shipped = shipped_name(file)
     source = f"{shipped or file}, {section}" if section else str(shipped or file)
-    return Change(layer, source, sets, "us" if shipped else "user")
+    return Change(layer, source, sets, "us" if is_ours(file) else "user")
 
 
 def config_changes(path: Path) -> list[Change]:
@@ -92,65 +93,143 @@ def config_changes(path: Path) -> list[Change]:
     return [file_change("config", file, expanded(data, whole)) for file, data in config_files(path)]
 
 
-# --- Pipelines and studies that began before the user's values always won
+# --- Pipelines and studies that began under earlier rules
 
 ResultT = TypeVar("ResultT")
 FORMER_RELEASES = tuple(f"0.{minor}." for minor in range(8))
 
 
+class Rules(IntEnum):
+    """The rules by which releases have resolved settings, oldest first."""
+
+    V0_7 = 0
+    """Up to 0.7.0, our sizes and sections could replace the user's values."""
+    V0_7_CONTINUED = 1
+    """0.8.0 continued the studies of earlier releases with some small differences."""
+    V0_8 = 2
+    """0.8.0 took every file below configs for ours, and kept the rates of another optimizer."""
+    V0_9 = 3
+
+
 @dataclass
 class _Contests:
-    user_wins: bool
-    values: dict[str, None] = field(default_factory=dict)
+    rules: Rules = Rules.V0_9
+    met: set[Rules] = field(default_factory=set)
+    """The rules whose novelties have come up, so that the rules before them may differ."""
+    values: dict[str, bool] = field(default_factory=dict)
+    """Whether each of the values that some release discarded has been honoured."""
+    files: dict[str, None] = field(default_factory=dict)
+    """The user's files that were taken for ours."""
 
 
 _CONTESTS: ContextVar[_Contests | None] = ContextVar("contests", default=None)
 
 
-def user_wins(path: str, value: Any) -> bool:
+def applies(rules: Rules) -> bool:
+    """Whether to do what these rules introduced. Ask only where that may make a difference."""
+    contests = _CONTESTS.get() or _Contests()
+    contests.met.add(rules)
+    return contests.rules >= rules
+
+
+def user_wins(path: str, value: Any, *, since: Rules = Rules.V0_8) -> bool:
     """Note a value that earlier releases discarded, and say whether to honour or refuse it now."""
-    contests = _CONTESTS.get() or _Contests(user_wins=True)
-    contests.values[write_override(path, value)] = None
-    return contests.user_wins
+    wins = applies(since)
+    (_CONTESTS.get() or _Contests()).values[write_override(path, value)] = wins
+    return wins
 
 
-def is_from_former_release(stamped: Path) -> bool:
-    """Whether a release before 0.8.0 wrote this JSON file."""
+def is_ours(file: Path, *, misplaced: bool = False) -> bool:
+    """Whether a file's values count as ours, so that a size or a design may replace them.
+
+    0.8.0 also took a user's file for ours if it lay below configs, or was otherwise ``misplaced``.
+    """
+    if shipped_name(file):
+        return True
+    if not (misplaced or name_in_configs(file)) or applies(Rules.V0_9):
+        return False
+    (_CONTESTS.get() or _Contests()).files[name_in_configs(file) or str(file)] = None
+    return True
+
+
+def is_from_former_release(stamped: Path, *, rules: Rules | None = None) -> bool:
+    """Whether a release with these rules or older ones wrote this JSON file.
+
+    The default is the rules that :func:`as_begun` is trying, and otherwise those before 0.8.0.
+    """
+    rules = (_CONTESTS.get() or _Contests(Rules.V0_7)).rules if rules is None else rules
     with suppress(ConfigError):
         release = read_object(stamped).get(formats.RELEASE_KEY, "0.1.0")
-        return str(release).startswith(FORMER_RELEASES)
+        return str(release).startswith((*FORMER_RELEASES, *["0.8."] * (rules >= Rules.V0_8)))
     return False
 
 
 def as_begun(
-    resolve: Callable[[], ResultT], has_begun: Callable[[ResultT], bool]
+    resolve: Callable[[], ResultT],
+    has_begun: Callable[[ResultT], bool],
+    *,
+    kept: Callable[[ResultT], Any] | None = None,
 ) -> tuple[ResultT, str]:
-    """Resolve a pipeline or a study, by the former rules if it ``has_begun`` under them.
+    """Resolve a pipeline or a study, by earlier rules if it ``has_begun`` under them.
+
+    Args:
+        resolve: resolves it, under whichever rules are being tried.
+        has_begun: whether a release with those rules, or an earlier one, began this result.
+        kept: a measure of the earlier releases' runs that a result keeps. The rules that keep the
+            most are chosen. The default is ``has_begun``.
 
     Returns:
-        The result, and a clause on the user's values that it lacks, if it lacks any.
+        The result, and a clause on the values that it lacks, if it lacks any.
     """
 
-    def under(contests: _Contests) -> ResultT | ConfigError:
+    def under(contests: _Contests, work: Callable[..., Any], *arguments: Any) -> Any:
         token = _CONTESTS.set(contests)
         try:
-            return resolve()
+            return work(*arguments)
         except ConfigError as error:
             return error
         finally:
             _CONTESTS.reset(token)
 
-    result = under(now := _Contests(user_wins=True))
-    if now.values:
-        former = under(then := _Contests(user_wins=False))
-        if not isinstance(former, ConfigError) and has_begun(former):
-            return former, (
-                f"keeps its runs, which began before 0.8.0 and lack your {', '.join(then.values)}; "
-                "set folder= to a new one to get these values"
-            )
+    def asked(question: Callable[[ResultT], Any], rules: Rules, result: Any) -> Any:
+        if not isinstance(result, ConfigError):
+            result = under(_Contests(rules), question, result)
+        return None if isinstance(result, ConfigError) else result
+
+    now = chosen = _Contests()
+    result = under(now, resolve)
+    met = set(now.met)
+    for rules in (Rules.V0_8, Rules.V0_7_CONTINUED, Rules.V0_7):
+        if rules + 1 not in met:  # they give the same result as the rules after them
+            continue
+        former = under(then := _Contests(rules), resolve)
+        met |= then.met
+        if not (began := asked(has_begun, rules, former)):
+            if began is False and rules == Rules.V0_7_CONTINUED:  # the same releases come next
+                break
+            continue
+        most = asked(kept or has_begun, chosen.rules, result)
+        own = asked(kept or has_begun, rules, former)
+        # A tie goes to the user's values, except where 0.8.0 has already decided against them.
+        wins_ties = rules == Rules.V0_7_CONTINUED
+        if most is None or (own is not None and (own >= most if wins_ties else own > most)):
+            result, chosen = former, then
     if isinstance(result, ConfigError):
         raise result
-    return result, ""
+    return result, _lacking(now, chosen)
+
+
+def _lacking(now: _Contests, then: _Contests) -> str:
+    """A clause on the values that the rules of ``now`` honour, and those of ``then`` do not."""
+    lost = [word for word, wins in then.values.items() if not wins]
+    if then.files:  # nothing defended the values of these files, so their loss was not noted
+        lost += [word for word in now.values if word not in then.values]
+    what = ", ".join(lost) or " and ".join(f"values in {name}" for name in then.files)
+    release = "0.9.0" if then.rules == Rules.V0_8 else "0.8.0"
+    return (
+        f"keeps its runs, which began before {release} and lack your {what}; "
+        "set folder= to a new one to get these values"
+    ) * bool(what)
 
 
 # --- Origins

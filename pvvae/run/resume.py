@@ -14,7 +14,7 @@ from typing import Any
 
 from pvvae import config as codec
 from pvvae.config import apply_values, layers
-from pvvae.config.codec import find_config, restricted, shipped_name, with_defaults
+from pvvae.config.codec import find_config, name_in_configs, restricted, shipped_name, with_defaults
 from pvvae.config.deepspeed_file import DEEPSPEED_KEY, deepspeed_beside, deepspeed_keys
 from pvvae.config.reading import read_config_file, read_object
 from pvvae.errors import ConfigError
@@ -55,12 +55,18 @@ def recording(request: Request, changes: Sequence[layers.Change] = ()) -> Iterat
         CURRENT_CHANGES.reset(tokens[1])
 
 
-def request_of(path: Path, sets: Mapping[str, Any]) -> Request:
-    """Find the shipped configs and user-set keys of a valid config file and its overrides."""
+def request_of(path: Path, sets: Mapping[str, Any], *, run: Path | None = None) -> Request:
+    """Find the shipped configs and user-set keys of a valid config file and its overrides.
+
+    Releases before 0.9.0 took the user's files below configs for shipped ones. They stay so for a
+    ``run`` that began that way, which therefore keeps the values that it began with.
+    """
+    recorded = value_at(read_provenance(run), "request.shipped") if run and is_begun(run) else None
+    as_shipped = recorded if isinstance(recorded, list) else []
     shipped, stated = [], set(_stated(sets))
     files = [path]
     for file in files:
-        if name := shipped_name(file):
+        if (name := name_in_configs(file)) and (shipped_name(file) or name in as_shipped):
             shipped.append(name)
             continue
         data = read_config_file(file)
@@ -79,7 +85,7 @@ def stated_before(
         before = codec.decode(Request, provenance["request"], "provenance.json: request")
         return before.stated if before.shipped == request.shipped else None
     # pvvae 0.1.0 recorded only the command line.
-    name = re.escape(shipped_name(path) or path.name)
+    name = re.escape(name_in_configs(path) or path.name)
     found = re.search(rf"[ /]{name}( .*)?$", str(provenance.get("command")))
     return tuple(re.findall(r" ([\w.]+)=", found[1] or "")) if found else None
 

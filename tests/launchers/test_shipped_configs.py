@@ -1,6 +1,8 @@
 """The project's configs are found by their names from anywhere."""
 
 import re
+import subprocess
+from contextlib import suppress
 from pathlib import Path
 
 import pytest
@@ -74,3 +76,18 @@ def test_a_superseded_config_names_its_successor_and_still_starts(
     monkeypatch.setattr(pipeline, "run_pipeline", lambda read, before: 7)
     assert cli.main(words) == 7
     assert re.findall(r"superseded by (\S+)", capsys.readouterr().err) == ([named] if named else [])
+
+
+def test_the_list_of_shipped_configs_is_complete():
+    lines = (SHIPPED_CONFIGS / "shipped.txt").read_text().splitlines()
+    listed = {line for line in lines if not line.startswith("#")}
+    there = {
+        path.relative_to(SHIPPED_CONFIGS).as_posix() for path in SHIPPED_CONFIGS.rglob("*.yaml")
+    }
+    assert listed - there == set(), "remove these from configs/shipped.txt"
+    with suppress(FileNotFoundError):  # a file that git does not track is a user's own
+        git = subprocess.run(
+            ["git", "ls-files"], cwd=SHIPPED_CONFIGS, capture_output=True, text=True
+        )
+        there &= set(git.stdout.splitlines()) or there
+    assert there - listed == set(), "add these to configs/shipped.txt"

@@ -8,11 +8,19 @@ from launchers.pipelines.pipeline import read_pipeline
 from pvvae.config.codec import SHIPPED_CONFIGS
 from pvvae.data.video.video import write_video
 from stages import program
+from tests.support.own_configs import configs_copied_to
 
 
 @pytest.fixture(autouse=True)
 def _empty_folder(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
+
+
+@pytest.fixture
+def checkout(tmp_path):
+    """The working folder has the shipped configs, as a user's clone of the project does."""
+    with configs_copied_to(tmp_path):
+        yield
 
 
 def write_videos(folder="videos", *, size=(64, 96), count=3, frames=20):

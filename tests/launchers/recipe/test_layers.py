@@ -3,6 +3,7 @@
 import json
 import os
 import random
+from collections import namedtuple
 from pathlib import Path
 
 import pytest
@@ -35,10 +36,19 @@ VALUES = {
         "optimizer.schedule": "cosine", "history": 0.3, "early.batch": 5,
     },
 }  # fmt: skip
+FROM_DEEPSPEED = {
+    "engine.gradient_clipping": ("gradient_clipping", 0.37),
+    "engine.zero_stage": ("zero_optimization.stage", 3),
+    "engine.precision": ("bf16.enabled", "bf16"),
+    "optimizer.lr": ("optimizer.params.lr", 0.00077),
+    "optimizer.weight_decay": ("optimizer.params.weight_decay", 0.03),
+}
+Case = namedtuple("Case", "stage key value spelled word words folder")
+FOLDERS = (".", "configs", "configs/studies", "configs/sizes/lab", "runs/earlier")
 
 
 def file(name, **keys):
-    Path(name).write_text(yaml.safe_dump(keys))
+    write_text(Path(name), yaml.safe_dump(keys))
     return name
 
 
@@ -57,40 +67,51 @@ def random_case(seed, place):
     stage = draw.choice(list(VALUES))
     key, value = draw.choice(list(VALUES[stage].items()))
     size = draw.choice(["mini", "tiny", "small", "full"])
-    spelled = draw.choice([{key: value}, apply_values({}, {key: value})])
+    folder = FOLDERS[(seed + len(place)) % len(FOLDERS)]
+    write_text(Path("runs/earlier/config.yaml"), "stage: predictive")
+    given = {key: value}
+    if draw.random() < 0.5 and stage != "extract_latents":
+        key, (setting, value) = draw.choice(list(FROM_DEEPSPEED.items()))
+        write_json(Path(folder, "ds.json"), apply_values({}, {setting: value == "bf16" or value}))
+        given = {"deepspeed_config": f"{folder}/ds.json"}
+    spelled = draw.choice([given, apply_values({}, given)])
     if place == "size":
-        size = file("own.yaml", extends=f"configs/sizes/{size}.yaml", set={stage: spelled})
+        size = file(
+            f"{folder}/own.yaml", extends=f"configs/sizes/{size}.yaml", set={stage: spelled}
+        )
     words = [f"size={size}", draw.choice(["videos=clips", "videos=toy:balls"])]
     words += draw.sample(["optimizer=muon", "recipe=fast", "resolution=64"], draw.randint(0, 2))
+    word = write_override(*next(iter(given.items())))
     if place == "key":
-        words.append(write_override(f"{stage}.{key}", value))
-    file("stage.yaml", extends=f"configs/vit/{stage}.yaml", **apply_values({}, {key: value}))
-    return stage, key, value, spelled, words
+        words.append(f"{stage}.{word}")
+    file(f"{folder}/stage.yaml", extends=f"configs/vit/{stage}.yaml", **apply_values({}, given))
+    return Case(stage, key, value, spelled, word, words, folder)
 
 
 @pytest.mark.parametrize("seed", range(SEEDS))
 @pytest.mark.parametrize("place", ["key", "size", "config", "line"])
-def test_a_value_reaches_its_stage_in_a_pipeline(place, seed):
-    stage, key, value, _, words = random_case(seed, place)
+def test_a_value_reaches_its_stage_in_a_pipeline(place, seed, checkout):
+    stage, key, value, _, word, words, folder = random_case(seed, place)
     text, config = (SHIPPED_CONFIGS / "vit/pipeline.yaml").read_text(), f"configs/vit/{stage}.yaml"
-    own = {"config": "stage.yaml", "line": f"{config} {write_override(key, value)}"}
-    Path("pipeline.yaml").write_text(text.replace(config, own.get(place, config)))
-    configs = configs_of(read_pipeline(Path("pipeline.yaml"), words))
+    own = {"config": f"{folder}/stage.yaml", "line": f"{config} {word}"}
+    write_text(path := Path(folder, "pipeline.yaml"), text.replace(config, own.get(place, config)))
+    configs = configs_of(read_pipeline(path, words))
     assert found_at(program.resolved(configs[stage]), key) == value
 
 
 @pytest.mark.parametrize("seed", range(SEEDS))
 @pytest.mark.parametrize("place", ["key", "size", "config", "file", "typed set"])
-def test_a_value_reaches_its_stage_in_a_study(place, seed):
-    stage, key, value, spelled, words = random_case(seed, place)
+def test_a_value_reaches_its_stage_in_a_study(place, seed, checkout):
+    stage, key, value, spelled, word, words, folder = random_case(seed, place)
     name, base = IN_STUDY[stage], [PREDICTION, "configs/studies/table4.yaml"][seed % 3 == 2]
-    entry = {"config": {"config": "stage.yaml"}, "file": {"set": spelled}}.get(place, {})
+    entry = {"config": {"config": f"{folder}/stage.yaml"}, "file": {"set": spelled}}.get(place, {})
     if place == "typed set":
-        words.append(write_override(f"stages.{name}.set.{key}", value))
+        words.append(f"stages.{name}.set.{word}")
     if key == "early.num":
         words.append("latte.early.real=clips")
+    path = file(f"{folder}/study.yaml", extends=base, seeds=[0], stages={name: entry})
     try:
-        asked = study(file("study.yaml", extends=base, seeds=[0], stages={name: entry}), *words)
+        asked = study(path, *words)
     except ConfigError as refusal:
         if f"no run would have {key}={value}" not in str(refusal):
             raise
@@ -98,6 +119,28 @@ def test_a_value_reaches_its_stage_in_a_study(place, seed):
         is_told = any(f"{key}={value} does not hold" in note for note in asked.notes)
         assert is_told == (values_in(asked, name, key) != {value})
         assert not is_told or key == "objective.max_drop_ratio"  # which the rows compare
+
+
+@pytest.mark.parametrize("folder", ["configs/studies", "runs/earlier"])
+def test_a_users_file_wins_wherever_it_is_saved(folder, checkout):
+    write_text(Path("runs/earlier/config.yaml"), "stage: predictive")
+    vae = {"set": {"steps": 77, "objective.gan_start": 70}}
+    own = file(f"{folder}/a.yaml", extends=PREDICTION, seeds=[0], stages={"vae": vae})
+    assert values_in(study(own, "size=tiny"), "vae", "steps") == {77}
+
+    keys = {"predictive": {"steps": 77, "optimizer": {"lr": 1e-3}}}
+    size = file(f"{folder}/b.yaml", extends="configs/sizes/mini.yaml", set=keys)
+    network = read_yaml(SHIPPED_CONFIGS / "tiny/vit/backbone.yaml")["backbone"]
+    backbone = file(f"{folder}/c.yaml", backbone=network | {"latent_channels": 32})
+    latte = file(f"{folder}/d.yaml", extends="configs/vit/latte.yaml", steps=99)
+    text = (SHIPPED_CONFIGS / "vit/pipeline.yaml").read_text()
+    Path("pipeline.yaml").write_text(text.replace("configs/vit/latte.yaml", latte))
+    words = ["videos=toy:balls", f"size={size}"]
+    configs = configs_of(read_pipeline(Path("pipeline.yaml"), words))
+    vae = configs["predictive"]
+    assert (vae.steps, vae.optimizer.lr, configs["latte"].steps) == (77, 1e-3, 99)
+    configs = configs_of(paper("videos=toy:balls", "size=mini", f"backbone={backbone}"))
+    assert configs["predictive"].backbone.latent_channels == 32
 
 
 def test_the_papers_value_is_the_users_in_a_file_that_extends_it_but_not_in_a_copy():

@@ -16,12 +16,16 @@ from pvvae.config.layers import (
     ABSENT,
     COMMAND_LINE,
     Change,
+    Rules,
+    applies,
     config_files,
     file_change,
     found_at,
+    is_ours,
     user_wins,
 )
 from pvvae.config.overrides import dotted
+from pvvae.config.reading import read_object
 from pvvae.errors import ConfigError
 
 Files = list[tuple[Path, dict[str, Any]]]
@@ -29,6 +33,9 @@ Keys = tuple[Any, ...]
 SECTIONS = ("with_variables", "with_size", "with_balls", "optional", "added")
 REMOVABLE = {"stages": 1, "measures": 1, "costs": 1, "sizes": 1, "slurm": 1, "factors": 3}
 """The keys in which a section removes an entry with null, and down to which depth."""
+FORMER_SECTIONS = Path(__file__).with_name("former_sections.json")
+"""The sections that 0.7.0 had where shipped studies now name a file. They merge with a user's
+file in another way, so the studies that began with them need them to find their runs."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -78,6 +85,7 @@ def merge_study(path: Path, overrides: Sequence[str], conditions: Conditions) ->
     """
     whole, typed = codec.read_yaml(path), codec.apply_overrides({}, overrides)
     files, choice = config_files(path), conditions.choice(whole)
+    typed = _without_ignored_sections(typed, whole, conditions, choice)
     files, replaced = _with_design(files, choice)
     if replaced is not None:
         plugins = [str((f.parent / p).resolve()) for f, d in files for p in d.get("plugins") or ()]
@@ -93,7 +101,7 @@ def merge_study(path: Path, overrides: Sequence[str], conditions: Conditions) ->
 
     parts = [file_change("design", file, view(own)) for file, own in files]
     parts.append(Change("key", COMMAND_LINE, codec.merge(view(typed), typed), "user"))
-    mine = view(_merge_all([own for file, own in files if not shipped_name(file)]))
+    mine = view(_merge_all([own for file, own in files if not is_ours(file)]))
     if applied or replaced:
         data = _with_users_keys(data, codec.merge(mine, view(typed)), conditions, typed=typed)
     data = deepcopy(codec.apply_overrides(data, overrides))
@@ -101,6 +109,21 @@ def merge_study(path: Path, overrides: Sequence[str], conditions: Conditions) ->
         _keep_stage_keys(path, data, own, conditions, later={} if own is typed else typed)
     data["laws"] = _without_nulls(data.get("laws"), 1)
     return MergedStudy(data, parts)
+
+
+def _without_ignored_sections(
+    typed: dict[str, Any], whole: Mapping[str, Any], conditions: Conditions, choice: Keys
+) -> dict[str, Any]:
+    """The typed keys, without the sections that were ignored if the study began before 0.8.0."""
+    sections = [choice, ("optional",), *[("with_variables",)] * conditions.adapted]
+    sections += [] if whole.get("added") else [("added",)]
+    lost = {
+        keys[0]
+        for section in sections
+        for keys, value in _leaves(_mapping(typed, *section), section)
+        if not user_wins(".".join(map(str, keys)), value, since=Rules.V0_7_CONTINUED)
+    }
+    return {key: value for key, value in typed.items() if key not in lost}
 
 
 def _with_design(files: Files, choice: Keys) -> tuple[Files, dict[str, Any] | None]:
@@ -114,7 +137,9 @@ def _with_design(files: Files, choice: Keys) -> tuple[Files, dict[str, Any] | No
         if isinstance(name, str):
             design = find_config(name, file.parent)
             above = files[number + 1 :]
-            stated = _merge_all([own for other, own in above if not shipped_name(other)])
+            stated = _merge_all([own for other, own in above if not is_ours(other)])
+            if former := _former_sections(file, choice, [own for _, own in above]):
+                return [*files[:number], (file, data | former), *above], {}
             changed = _difference(codec.read_yaml(file), codec.read_yaml(design), stated)
             for key in ("size", "videos"):
                 (changed.get("variables") or {}).pop(key, None)
@@ -124,6 +149,18 @@ def _with_design(files: Files, choice: Keys) -> tuple[Files, dict[str, Any] | No
             folder = {key: value for key, value in codec.read_yaml(file).items() if key == "folder"}
             return [*config_files(design), (file, folder), *above], changed
     return files, None
+
+
+def _former_sections(file: Path, choice: Keys, above: Sequence[Mapping[str, Any]]) -> Any:
+    """The sections that a file had in 0.7.0, if the study began then and ``above`` changes them."""
+    sections = read_object(FORMER_SECTIONS).get(shipped_name(file) or "", {})
+    stated = [keys for own in above for keys, _ in _leaves(own)]
+    meet = any(
+        keys[: len(other)] == other[: len(keys)]
+        for keys, _ in _leaves(_mapping(sections, *choice))
+        for other in stated
+    )
+    return sections if meet and not applies(Rules.V0_7_CONTINUED) else None
 
 
 def _difference(old: Mapping[str, Any], new: Mapping[str, Any], within: Mapping[str, Any]) -> Any:
