@@ -73,6 +73,10 @@ class StatedSets:
 
         return cls(study, merged, study.sets, design)
 
+    def of(self, study: Study) -> "StatedSets":
+        """Those of the same study after its laws or sweeps have added cells and stages."""
+        return replace(self, sets_of=study.sets)
+
     def __call__(self, arm: Arm, stage: str) -> Sets:
         """The overrides of one cell in one stage."""
         return self.sets_of(arm, stage)
