@@ -7,7 +7,7 @@ from pathlib import Path
 from typing import Any
 
 from arch.interface import Backbone, PeerConfig
-from launchers.recipe.passes import encoded_clips
+from launchers.recipe.passes import data_use, encoded_clips
 from pvvae import config as codec
 from pvvae.data.clip_shape import latent_grid
 from pvvae.denoiser.config import DenoiserTrainingConfig
@@ -119,11 +119,13 @@ def _encoded(
     clip = config.frames, config.height, config.width
     stored = [folder for folder in (config.train, config.held_out) if folder is not None]
     numbers = [encoded_clips(config, folder, earlier) for folder in stored]
+    overlapping = data_use(config, earlier) if config.clip_step else None
+    training = overlapping.drawn if overlapping else numbers[0] * config.copies
     cells = prod(config.grid(network))
     return ItemPlan(
         machines=machines,
         kind="clips",
-        count=numbers[0] * config.copies + sum(numbers[1:]),
+        count=training + sum(numbers[1:]),
         batch=config.batch,
         parts={"encoder": encoding(network, clip, batch=config.batch)},
         disk_bytes=MOMENTS * HALF * network.latent_channels * cells,

@@ -6,6 +6,7 @@ from itertools import islice
 from pathlib import Path
 from typing import Annotated, Any
 
+import numpy as np
 import torch
 
 from arch.ranges import Count, Range, Share, Workers
@@ -14,7 +15,7 @@ from pvvae.autoencoder.tiling import TileKey, with_tile_key
 from pvvae.data.clip_shape import ClipRate
 from pvvae.data.held_out import HeldOutClip, HeldOutClips, held_out_clips
 from pvvae.data.latents.captions import begin_mirroring, keep_captions
-from pvvae.data.latents.clip_timing import first_windows_note, keep_rate
+from pvvae.data.latents.clip_timing import first_windows_note, keep_clip_count, keep_rate
 from pvvae.data.latents.metadata import encoder_digest, open_shard
 from pvvae.data.latents.shards import channel_statistics, shard_path, write_shard, write_statistics
 from pvvae.data.mirroring import is_sided
@@ -22,9 +23,10 @@ from pvvae.data.overlap import say_if_validated_on_training
 from pvvae.data.random_crops import RandomCrops
 from pvvae.data.read_ahead import read_ahead
 from pvvae.data.shards.foreign_index import FOREIGN_INDEX
+from pvvae.data.shards.index import RECORDS, ShardIndex
 from pvvae.data.validation_clips import clip_id
 from pvvae.data.video.pixels import to_pixels
-from pvvae.data.windows import Windows
+from pvvae.data.windows import Windows, count_clips, long_enough
 from pvvae.denoiser.given_latents import encode_given_alone
 from pvvae.engine import KernelFlags
 from pvvae.errors import ConfigError
@@ -35,6 +37,8 @@ from pvvae.run.items import ResumableItems
 from pvvae.run.progress import say
 from pvvae.run.quarantine import MOST_UNUSABLE, Quarantine, Unusable
 from pvvae.run.run import Run
+from pvvae.workflows.plan.loader import StoredClips
+from pvvae.workflows.prepare.recorded_shots import recorded_shots
 
 
 @Interface(
@@ -53,6 +57,9 @@ class Config(ClipRate, EncodedClips):
     windows: Windows = "all"
     """Whether to encode all consecutive clips of each stored video (all), or only one, as before
     pvvae 0.5 (first)."""
+    clip_step: Count | None = field(default=None, metadata={"omit_default": True})
+    """Stored frames from the start of one training clip to the start of the next, so that clips
+    overlap; null takes consecutive clips. Held-out clips never overlap."""
     flips: bool = False
     """Also encode a mirrored copy of each training clip. This replaces Latte's random flips, which
     cannot be applied to cached latents, and doubles the disk space. A clip whose class or caption
@@ -91,6 +98,11 @@ class Config(ClipRate, EncodedClips):
 
     def check(self, processes: int) -> None:
         self.check_rate()
+        if self.clip_step and self.windows == "first":
+            raise ConfigError(
+                "clip_step: needs all clips of each video, but windows=first takes only one; set "
+                "windows=all"
+            )
         super().check(processes)
         for shards in (self.train, self.held_out):
             if shards is not None:
@@ -101,8 +113,11 @@ class Config(ClipRate, EncodedClips):
         """The number of latents stored for each training clip, counting crops or flips."""
         return self.crops or (1 if self.camera_motion else 1 + self.flips)
 
-    def clips_in(self, shards: str) -> HeldOutClips:
-        """The clips of a folder that are encoded, before any are cropped or mirrored."""
+    def clips_in(self, shards: str, *, step: int | None = None) -> HeldOutClips:
+        """The clips of a folder that are encoded, before any are cropped or mirrored.
+
+        They are consecutive, or start every ``step`` frames.
+        """
         return held_out_clips(
             shards,
             frames=self.frames,
@@ -113,7 +128,30 @@ class Config(ClipRate, EncodedClips):
             fps=self.fps,
             partly=True,
             windows=self.windows,
+            step=step,
+            find_shots=recorded_shots,
         )
+
+    def overlapping_clips(self, stored: ShardIndex | StoredClips) -> int:
+        """The number of training clips that ``clip_step`` gives, before crops and flips.
+
+        It is an estimate for videos that are not prepared yet.
+        """
+        assert self.clip_step is not None
+        if isinstance(stored, StoredClips):
+            span = (self.frames - 1) * self.frame_stride + 1
+            clips = stored.overlapping(span=span, step=self.clip_step)
+        else:
+            usable = long_enough(stored, frames=self.frames, stride=self.frame_stride, fps=self.fps)
+            chosen, _ = recorded_shots(stored).clips(
+                np.flatnonzero(usable),
+                step=self.clip_step,
+                frames=self.frames,
+                stride=self.frame_stride,
+                fps=self.fps,
+            )
+            clips = len(chosen)
+        return min(clips, self.num or clips)
 
     def preview(self, count: int) -> Iterator[HeldOutClip]:
         """Up to ``count`` of the training clips as they are encoded, with their crops and flips."""
@@ -127,8 +165,12 @@ class _LatentSplit:
 
     def __init__(self, name: str, shards: str, config: Config) -> None:
         self.name, self.folder = name, Path(config.run) / name
-        self.clips = config.clips_in(shards)
-        self.unique, training = len(self.clips), name == "train"
+        training = name == "train"
+        self.clips = config.clips_in(shards, step=config.clip_step if training else None)
+        self.unique = len(self.clips)
+        """The number of clips that the footage holds without overlap."""
+        if training and config.clip_step:
+            self.unique = min(self.unique, _consecutive(self.clips, config))
         if not training and self.unique > self.clips.num_samples:
             self.clips.shuffle()  # validation takes the first, which would be of a few videos
         unknown = int((self.clips.index.column("frames") == 0).sum())
@@ -168,7 +210,7 @@ class _LatentSplit:
                 yield clip
 
     def _unusable(self, place: int, latent: int, reason: str) -> Unusable:
-        sample, index = self.clips.sample(place), self.clips.index
+        sample, index = self.clips.damaged_sample(place, reason), self.clips.index
         shard = f"{index.where}/{index.shards[sample.shard].name}"
         return Unusable(key=sample.key, shard=shard, reason=reason, position=latent, instead="")
 
@@ -179,6 +221,30 @@ class _LatentSplit:
             _Shard(self, number, range(start, min(start + size, len(self))))
             for number, start in enumerate(starts)
         ]
+
+
+def _consecutive(clips: HeldOutClips, config: Config) -> int:
+    return count_clips(
+        clips.index, frames=config.frames, stride=config.frame_stride, fps=config.fps
+    )
+
+
+def _overlap_note(split: _LatentSplit, config: Config) -> str:
+    """Say how many clips ``clip_step`` gives, and what keeps it from giving more."""
+    index, clips = split.clips.index, len(split) // config.copies
+    note = (
+        f"clip_step: {index.where} gives {clips:,} clips, from footage that holds "
+        f"{_consecutive(split.clips, config):,} without overlap"
+    )
+    if clips == config.num:
+        return f"{note}. That is the limit of num; set extract_latents.num=null to encode all"
+    is_in_pieces = len(np.unique(index.column("source"))) < len(index)
+    if is_in_pieces and len(split.clips.shots or ()) == len(index) == clips:
+        return (
+            f"{note}. Its stored clips cannot be joined; prepare the videos without --stride, and "
+            f"keep their {RECORDS}"
+        )
+    return note
 
 
 @dataclass(frozen=True)
@@ -209,6 +275,9 @@ def run(config: Config) -> None:
         splits = [
             _LatentSplit(name, path, config) for name, path in folders.items() if path is not None
         ]
+        if config.clip_step:
+            keep_clip_count(record.folder, len(splits[0]) // config.copies, shards=config.train)
+            say(_overlap_note(splits[0], config))
         share = MOST_UNUSABLE if config.max_unusable is None else config.max_unusable
         quarantine = Quarantine(
             sum(split.clips.num_samples for split in splits),

@@ -331,7 +331,12 @@ def _training_clips(
         return None
     facts, space = generator.facts, backbone.stride.space
     with said_of("nearest"):
-        learned = LearnedClips(train=config.nearest, frame_stride=facts.frame_stride, fps=facts.fps)
+        learned = LearnedClips(
+            train=config.nearest,
+            frame_stride=facts.frame_stride,
+            fps=facts.fps,
+            clip_step=nearest_clips.clips_learned_by(Path(config.latte)).clip_step,
+        )
         return learned.searched((frames, shape[2] * space, shape[3] * space))
 
 

@@ -149,7 +149,23 @@ def _expected(
         count=round(scale * sum(_clips(header, settings) for header in usable)),
         frames=1 if typical.source.is_image else settings.frames,
         fast_decode=is_video and settings.store == "video" and settings.fast_decode is not False,
+        shots=tuple(length for header in usable for length in _shots(header, settings)),
+        sampled=1 / scale if scale else math.inf,
     )
+
+
+def _shots(header: Header, settings: PackSettings) -> list[int]:
+    """The stored frames of each stretch that a clip can span, in a source without scene cuts."""
+    if settings.store == "file":
+        return [header.frames]
+    if settings.store == "frames":
+        pieces = [settings.frames] * _clips(header, settings)
+    else:
+        frames = math.ceil(header.frames / settings.thinning(header.fps) / settings.stride)
+        longest = max(LONGEST, settings.span)
+        whole, rest = divmod(frames, longest)
+        pieces = [longest] * whole + [rest] * (rest >= settings.frames)
+    return [sum(pieces)] if settings.stride == 1 else pieces
 
 
 def _clips(header: Header, settings: PackSettings) -> int:

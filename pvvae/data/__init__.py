@@ -7,7 +7,8 @@ flipped. ``usage.py`` records epochs, and ``idle_processes.py`` warns of unused 
 
 For evaluation, ``held_out.py`` gives deterministic clips, and ``read_ahead.py`` prefetches them.
 ``validation_clips.py`` holds a run's validation set, and ``overlap.py`` warns if it was trained on.
-``windows.py`` and ``random_crops.py`` choose the clips of a stored video that become latents.
+``windows.py`` and ``random_crops.py`` choose the clips of a stored video that become latents,
+and ``shots.py`` reads overlapping clips across the samples of one shot.
 
 ``shards`` has the storage format, ``video`` decodes and crops, ``latents`` stores encoded clips,
 and ``tables`` reads annotations. Videos are packed into shards by ``pvvae.workflows.prepare``.

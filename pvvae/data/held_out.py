@@ -3,6 +3,7 @@
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
+from functools import partial
 from pathlib import Path
 
 import numpy as np
@@ -13,6 +14,7 @@ from pvvae.data.shards.decoding import read_clip
 from pvvae.data.shards.index import ShardIndex
 from pvvae.data.shards.samples import Sample
 from pvvae.data.shards.sizes import fitting, require_size
+from pvvae.data.shots import Shots
 from pvvae.data.video.crops import Crop
 from pvvae.data.video.video import Frames
 from pvvae.data.windows import SURELY, Windows, numbered, window_counts, window_lengths
@@ -80,12 +82,16 @@ class HeldOutClips(FixedClips):
         stride: int = 1,
         fps: float | None = None,
         windows: NDArray[np.int64] | None = None,
+        shots: Shots | None = None,
     ) -> None:
         """See :func:`held_out_clips`.
 
         ``windows`` (N, 3) has each clip's first frame in its sample, its number there, and the
-        sample's number of windows. Without it, each sample is one window.
+        sample's number of windows. Without it, each sample is one window. With ``shots``, the
+        windows are those of the shot to which the sample belongs.
         """
+        self.shots = shots
+        self._read = partial(read_clip, index) if shots is None else shots.read
         self._windows = np.broadcast_to([0, 0, 1], (len(chosen), 3)) if windows is None else windows
         self.index, self.classes = index, index.classes
         self._stride, self._fps = stride, fps
@@ -112,8 +118,7 @@ class HeldOutClips(FixedClips):
         """See :class:`FixedClips`."""
         frames, height, width, _ = self.shape
         crop = Crop(height=height, width=width, where=self.sample(i).key)
-        clip = read_clip(
-            self.index,
+        clip = self._read(
             int(self._chosen[i]),
             frames=frames,
             stride=self._stride,
@@ -126,6 +131,12 @@ class HeldOutClips(FixedClips):
     def sample(self, i: int) -> Sample:
         """The index entry of the sample that clip ``i`` comes from."""
         return self.index.sample(int(self._chosen[i]))
+
+    def damaged_sample(self, i: int, problem: str) -> Sample:
+        """The sample that made clip ``i`` unreadable: the one that ``problem`` names, if any."""
+        own = int(self._chosen[i])
+        joined = () if self.shots is None else self.shots.samples_with(own)
+        return self.index.sample(next((k for k in joined if self.index.name(k) in problem), own))
 
     def name(self, i: int) -> str:
         """Shard and key of clip ``i``, for messages."""
@@ -157,6 +168,7 @@ class CroppedClips(HeldOutClips):
             stride=clips._stride,
             fps=clips._fps,
             windows=np.tile(clips._windows, (per_clip, 1)),
+            shots=clips.shots,
         )
 
     def uncropped(self, i: int, choose: Callable[[int], int]) -> Frames:
@@ -167,8 +179,7 @@ class CroppedClips(HeldOutClips):
             first, end = (starts * n // count for n in (number, number + 1))
             return int(first + choose(max(end - first, 1)))
 
-        return read_clip(
-            self.index,
+        return self._read(
             int(self._chosen[i]),
             frames=self.shape[0],
             stride=self._stride,
@@ -189,6 +200,8 @@ def held_out_clips(
     partly: bool = False,
     seed: int | None = None,
     windows: Windows = "first",
+    step: int | None = None,
+    find_shots: Callable[[ShardIndex], Shots] = Shots,
 ) -> HeldOutClips:
     """All clips of a folder in their order, or ``limit`` of them, spread evenly over the videos.
 
@@ -206,6 +219,8 @@ def held_out_clips(
         seed: draws which clip of a video is among the ``limit``; None takes its first.
         windows: whether a long sample gives all its consecutive clips. With ``all``, the clips
             among the ``limit`` are always drawn.
+        step: start a clip every so many stored frames of a shot, instead of consecutively.
+        find_shots: with ``step``, groups the samples into shots. By default none are joined.
 
     Raises:
         ConfigError: if the folder has no shards, or samples that are too short or too small; if
@@ -217,13 +232,18 @@ def held_out_clips(
         require_size(index, frames=span, height=height, width=width)
     some = fitting(index, frames=span, height=height, width=width, fps=fps, late=SURELY)
     usable = np.arange(len(index)) if some is None else some.numbers()
-    lengths = window_lengths(index, frames=frames, stride=stride, fps=fps)
-    counts = window_counts(index, lengths) if windows == "all" else np.ones_like(lengths)
-    chosen, numbers = np.repeat(usable, counts[usable]), numbered(counts[usable])
+    if step is None:
+        shots, lengths = None, window_lengths(index, frames=frames, stride=stride, fps=fps)
+        counts = window_counts(index, lengths) if windows == "all" else np.ones_like(lengths)
+        chosen, numbers = np.repeat(usable, counts[usable]), numbered(counts[usable])
+        places = np.stack([numbers * lengths[chosen], numbers, counts[chosen]], axis=1)
+    else:
+        shots = find_shots(index)
+        chosen, places = shots.clips(usable, step=step, frames=frames, stride=stride, fps=fps)
     if limit is not None:
         videos = np.unique(index.column("source"), return_inverse=True)[1]
         kept = _spread(videos[chosen], limit, seed=(seed or 0) if windows == "all" else seed)
-        chosen, numbers = chosen[kept], numbers[kept]
+        chosen, places = chosen[kept], places[kept]
     return HeldOutClips(
         index,
         chosen,
@@ -232,7 +252,8 @@ def held_out_clips(
         width=width,
         stride=stride,
         fps=fps,
-        windows=np.stack([numbers * lengths[chosen], numbers, counts[chosen]], axis=1),
+        windows=places,
+        shots=shots,
     )
 
 

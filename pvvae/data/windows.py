@@ -34,6 +34,18 @@ def window_counts(index: ShardIndex, lengths: NDArray[np.int64]) -> NDArray[np.i
     return np.where(is_clip, 1, np.maximum(stored // lengths, 1))
 
 
+def long_enough(
+    index: ShardIndex, *, frames: int, stride: int = 1, fps: float | None = None
+) -> NDArray[np.bool_]:
+    """Whether each sample holds a clip, as far as the index knows its length and frame rate."""
+    if fps is not None:
+        short, slow, _ = unfit(index, frames=frames, fps=fps, late=SURELY)
+        return ~(short | slow)
+    stored = index.column("frames")
+    fits: NDArray[np.bool_] = (stored == 0) | (stored > (frames - 1) * stride)
+    return fits
+
+
 def count_clips(
     index: ShardIndex,
     *,
@@ -44,11 +56,7 @@ def count_clips(
 ) -> int:
     """Count the clips that the samples provide, leaving out samples that are too short."""
     lengths = window_lengths(index, frames=frames, stride=stride, fps=fps)
-    stored = index.column("frames")
-    fits = (stored == 0) | (stored >= lengths)
-    if fps is not None:
-        short, slow, _ = unfit(index, frames=frames, fps=fps, late=SURELY)
-        fits = ~(short | slow)
+    fits = long_enough(index, frames=frames, stride=stride, fps=fps)
     return int((window_counts(index, lengths)[fits] if windows == "all" else fits).sum())
 
 

@@ -28,6 +28,7 @@ from pvvae.data.latents.captions import (
     may_contradict_captions,
     say_mirrored_classes,
 )
+from pvvae.data.latents.clip_timing import require_whole_videos
 from pvvae.data.latents.metadata import LatentScale, vae_of_latents
 from pvvae.data.latents.shards import LatentDataset, latent_subset
 from pvvae.data.loader import NOTHING, Note, OwnReads
@@ -204,6 +205,8 @@ class CachedLatents(LatentSource):
         self.scale, self.unique = self._train, self._train.unique
         self._chosen: Sequence[int] = range(len(self._train))
         if subset is not None:
+            if stored.get("clip_step"):
+                distributed.from_main(lambda: require_whole_videos(self._train.folder, subset))
             part = distributed.from_main(lambda: latent_subset(self._train, subset))
             self._chosen, self.unique, self.videos = part.indices.tolist(), part.clips, part.videos
             self._train.class_clips = self._train.count_classes(part.indices)

@@ -1,4 +1,4 @@
-"""Which frames stored latents were made from: their windows and their frame rate.
+"""Which frames stored latents were made from: their windows, overlap and frame rate.
 
 Releases before 0.5 encoded only the first window (clip) of each stored video.
 """
@@ -12,7 +12,8 @@ import numpy as np
 
 from pvvae import distributed, formats
 from pvvae.config.reading import expected_form, read_object
-from pvvae.data.shards.index import ShardIndex
+from pvvae.data.latents.captions import clips_of
+from pvvae.data.shards.index import RECORDS, ShardIndex
 from pvvae.data.video.video import VIDEO_SUFFIXES, probe
 from pvvae.data.windows import count_clips
 from pvvae.errors import ConfigError
@@ -82,6 +83,62 @@ def _windows(run: Path, stage: str) -> str | None:
         if is_begun(run) and (stored := read_config(run)).get("stage") == stage:
             return str(stored.get("windows", "first"))
     return None
+
+
+# --- Overlapping clips
+
+COUNT_FILE = "overlapping_clips.json"
+"""In a run of extract_latents with ``clip_step``: its training clips, before crops and flips."""
+
+
+def keep_clip_count(run: Path, clips: int, *, shards: str) -> None:
+    """Record the number of overlapping clips, or check it when a run continues; a collective call.
+
+    That number depends on the records beside an index, which a run's fingerprints leave out.
+
+    Raises:
+        ConfigError: if it has changed, since the remaining files would then get other clips.
+    """
+
+    def recorded() -> int | None:
+        if not ((run / COUNT_FILE).is_file() and any((run / "train").glob("*.safetensors"))):
+            write_json(run / COUNT_FILE, {"clips": clips} | formats.stamp())
+        return overlapping_clips_of(run)
+
+    begun = distributed.from_main(recorded)
+    for found in distributed.gather_objects(clips):
+        if found != begun:
+            raise ConfigError(
+                f"clip_step: {run} began with {begun} clips, but {shards} now gives {found}; "
+                f"restore its {RECORDS}, or start again with --overwrite"
+            )
+
+
+def overlapping_clips_of(run: Path) -> int | None:
+    """The number that :func:`keep_clip_count` recorded; None if the run's clips do not overlap."""
+    path = run / COUNT_FILE
+    if not path.is_file():
+        return None
+    with expected_form(path):
+        return int(formats.check(read_object(path), path)["clips"])
+
+
+def require_whole_videos(latents: Path, subset: str) -> None:
+    """Refuse a subset that has only parts of videos, for a folder of overlapping latents.
+
+    Raises:
+        ConfigError: if it has, since its clips would reach into footage that it leaves out.
+    """
+    encoded = clips_of(latents)
+    if encoded is None:
+        return
+    chosen = ShardIndex.open(subset, cut=True)
+    of_its_videos = np.isin(encoded.column("source"), chosen.column("source"))
+    if not np.isin(encoded.column("key")[of_its_videos], chosen.column("key")).all():
+        raise ConfigError(
+            f"subset: {subset} has only parts of some videos, but the clips of {latents} overlap "
+            "with the other parts; make it with `pvvae data subset --videos`"
+        )
 
 
 # --- Frame rate

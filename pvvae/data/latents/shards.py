@@ -196,7 +196,7 @@ class LatentDataset(LatentScale):
                     "run extract_latents again"
                 )
             self.unique: int = facts.get("unique", count)
-            """The number of distinct clips, not counting their mirrored copies."""
+            """The number of distinct clips, not counting mirrored copies, crops or overlap."""
             if not isinstance(self.unique, int) or not 0 < self.unique <= len(self):
                 raise ValueError(f"unique: {shown(self.unique)} of {len(self)} latents")
             scale = LatentScale.from_facts({"encoder": "", **facts, "shape": shape})

@@ -74,6 +74,45 @@ def read_clip(
     return read_frames(data, numbers, name=where, looked=looked)
 
 
+def read_joined(
+    index: ShardIndex,
+    samples: range,
+    *,
+    frames: int,
+    stride: int,
+    fps: float | None,
+    choose: Callable[[int], int],
+    looked: Looked = everything,
+) -> Frames:
+    """Like :func:`read_clip`, for consecutive ``samples`` that together hold one shot.
+
+    Several samples must be arrays or videos that were prepared at one constant frame rate.
+    """
+    first = samples[0]
+    if len(samples) == 1:
+        return read_clip(
+            index, first, frames=frames, stride=stride, fps=fps, choose=choose, looked=looked
+        )
+    offsets = np.append(0, np.cumsum(index.column("frames")[first : samples.stop]))
+    available, where = int(offsets[-1]), index.name(first)
+    wanted: Sequence[int]
+    if fps is None:
+        wanted = _strided(available, frames=frames, stride=stride, choose=choose, where=where)
+    else:
+        times = np.arange(available) / (index.sample(first).fps or fps)
+        wanted = timed_frames(times, frames=frames, fps=fps, choose=choose, where=where)
+    owners = np.searchsorted(offsets, wanted, side="right") - 1
+    parts = []
+    for owner in np.unique(owners).tolist():
+        i, numbers = first + owner, np.array(wanted)[owners == owner] - offsets[owner]
+        if index.column("extension")[i] == b"npy":
+            parts.append(_array(index.read(i), index.name(i))[numbers])
+        else:
+            data = index.read(i)
+            parts.append(read_frames(data, numbers.tolist(), name=index.name(i), looked=looked))
+    return np.concatenate(parts)
+
+
 def _strided(
     available: int, *, frames: int, stride: int, choose: Callable[[int], int], where: str
 ) -> range:

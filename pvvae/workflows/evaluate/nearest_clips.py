@@ -23,6 +23,7 @@ from pvvae.files import write_array, write_json
 from pvvae.pretrained.denoisers import generator_facts
 from pvvae.run.fingerprints import path_in_run
 from pvvae.run.folder import read_config
+from pvvae.workflows.prepare.recorded_shots import recorded_shots
 
 FOLDER, FILE = "nearest", "nearest.json"
 SAMPLES, SEARCHED = 16, 4096
@@ -139,6 +140,7 @@ class LearnedClips:
     held_out: str | None = None
     num: int | None = None
     windows: Windows = "all"
+    clip_step: int | None = None
     moving: Mapping[str, Any] | None = None
     """The config of latents whose crops pan and zoom."""
 
@@ -156,6 +158,8 @@ class LearnedClips:
             fps=self.fps,
             partly=True,
             windows=self.windows,
+            step=self.clip_step,
+            find_shots=recorded_shots,
         )
         if self.moving is None:
             return clips
@@ -195,6 +199,7 @@ def clips_learned_by(run: Path) -> LearnedClips:
             held_out=_folder(run, settings["held_out"]),
             num=settings.get("num"),
             windows=settings.get("windows", "all"),
+            clip_step=settings.get("clip_step"),
             moving=settings if is_cached and not subset and settings.get("camera_motion") else None,
         )
     return found

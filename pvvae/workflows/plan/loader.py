@@ -2,7 +2,7 @@
 
 import math
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 
 import numpy as np
 
@@ -11,6 +11,7 @@ from pvvae.data.clips import DataConfig
 from pvvae.data.schedule import Bucket
 from pvvae.data.shards.index import ShardIndex
 from pvvae.data.shards.tars import SEAL, SEAL_SIZE, Extent, read_extent
+from pvvae.data.shots import overlapping_counts
 from pvvae.data.video.conversion import is_even
 from pvvae.errors import ConfigError
 
@@ -86,6 +87,16 @@ class StoredClips:
     """Frames of each clip; 1 for images, and where it is not known."""
     fast_decode: bool = False
     """Whether it is a video that was prepared with this setting."""
+    shots: tuple[int, ...] = field(default=(), compare=False)
+    """The stored frames of each shot in a sample of the videos; empty if each clip is a shot."""
+    sampled: float = field(default=1.0, compare=False)
+    """The share of all shots that ``shots`` lists."""
+
+    def overlapping(self, *, span: int, step: int) -> int:
+        """Estimate the number of clips of ``span`` frames that start every ``step`` frames."""
+        lengths = np.array(self.shots or [self.frames])
+        clips = int(overlapping_counts(lengths, spans=span, step=step).sum())
+        return round(clips / self.sampled) if self.shots else clips * self.count
 
 
 def stored_clips(data: DataConfig) -> StoredClips:

@@ -6,7 +6,7 @@ Begin with ``pack`` in ``pack.py``, which takes the options of ``settings.py`` t
 - ``splitting.py`` chooses the held-out videos, and ``forecast.py`` checks the free disk space.
 - ``cutting.py`` cuts and encodes clips, and ``writing.py`` writes them into tars. A unit is a group
   of sources that one process of ``workers.py`` packs together; ``records.py`` records what each
-  unit holds.
+  unit holds. ``recorded_shots.py`` finds in those records which samples continue each other.
 - ``duplicates.py`` finds copies, ``folder.py`` writes the index, and ``report.py`` the summary.
 
 ``folder.py`` and ``earlier_packs.py`` resume or extend a pack, and ``cooperation.py`` lets several

@@ -46,6 +46,7 @@ from pvvae.workflows.prepare.records import (
     Unit,
     plain_key,
     read_units,
+    sample_key,
     unit_lines,
 )
 from pvvae.workflows.prepare.settings import UNSTATED, PackSettings
@@ -150,7 +151,7 @@ def _samples(
     is_new = settings.store == "video"  # a file of its own begins at its frame 0
     for clip in record.used:
         yield Sample(
-            key=f"{record.content}-{clip.start:07d}",
+            key=sample_key(record, clip),
             shard=first_shard + clip.shard,
             extension=record.extension,
             offset=clip.offset,

@@ -121,6 +121,11 @@ class Unit:
         return [record.identity for record in self.sources]
 
 
+def sample_key(record: SourceRecord, clip: ClipPlace) -> str:
+    """The key under which an index lists one clip of a source."""
+    return f"{record.content}-{clip.start:07d}"
+
+
 def plain_key(content: str) -> str:
     """A content key without the ``#N`` that distinguishes sources with equal content."""
     return content.partition("#")[0]

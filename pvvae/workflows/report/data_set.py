@@ -11,11 +11,9 @@ from pathlib import Path
 
 import numpy as np
 
-from pvvae.addresses import is_remote
 from pvvae.data.schedule import Bucket, MoreData, serving
 from pvvae.data.shards.decoding import read_clip
-from pvvae.data.shards.index import RECORDS, ShardIndex
-from pvvae.data.shards.remote import RemoteFolder
+from pvvae.data.shards.index import ShardIndex
 from pvvae.data.shards.sizes import unfit
 from pvvae.data.video.crops import resize_short_side
 from pvvae.data.video.flaws import flaw_lines, flaws_of
@@ -24,6 +22,7 @@ from pvvae.files import write_text
 from pvvae.workflows.pages import film
 from pvvae.workflows.pages.html_shell import Section, shell
 from pvvae.workflows.prepare.duplicates import Looks, alike
+from pvvae.workflows.prepare.recorded_shots import records_file
 from pvvae.workflows.prepare.records import SourceRecord, read_units
 from pvvae.workflows.prepare.report import reject_lines
 
@@ -101,7 +100,7 @@ def data_facts_of(folder: Path | str, *, name: str) -> DataFacts:
     for every, count in zip(*np.unique(index.column("key_every"), return_counts=True), strict=True):
         if every > 1:
             facts.keys[_edge(int(every), KEYS)] += int(count)
-    records = [record for unit in read_units(_records_of(folder)) for record in unit.sources]
+    records = [record for unit in read_units(records_file(folder)) for record in unit.sources]
     for record in records:
         _count(facts, record)
     if facts.cuts.keys() == {"0"}:
@@ -132,17 +131,6 @@ def _sampled_flaws(index: ShardIndex) -> tuple[str, ...]:
                 found.append((sample.source, flaws_of(clip)))
                 break
     return tuple(flaw_lines(found, what="sampled clips"))
-
-
-def _records_of(folder: Path | str) -> Path:
-    """The file that says what became of each source; there may be none."""
-    if not is_remote(folder):
-        return Path(folder) / RECORDS
-    remote = RemoteFolder(str(folder))
-    try:
-        return remote.fetch(RECORDS)
-    except ConfigError:
-        return remote.folder / RECORDS
 
 
 def _count(facts: DataFacts, record: SourceRecord) -> None:

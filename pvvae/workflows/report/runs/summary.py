@@ -143,9 +143,9 @@ def _folder(group: RunGroup) -> str:
 
 def _counted(latents: RunRecord | None, train: str) -> str:
     """``the 96 clips of``, if latents were made of this folder's clips, once each."""
-    if latents is None or latents.config.get("train") != train or latents.config.get("flips"):
+    if latents is None or latents.config.get("train") != train:
         return ""
-    if latents.config.get("crops") or latents.config.get("num"):
+    if any(map(latents.config.get, ("flips", "crops", "num", "clip_step"))):
         return ""
     counts = [x["clips"] for x in latents.metrics if x.get("split") == "train" and "clips" in x]
     return f"the {counts[0]} clips of " if counts else ""
