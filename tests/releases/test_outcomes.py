@@ -35,10 +35,11 @@ FINDINGS = {
     "when": "-6% [-16, 6]; 38% [31, 44]",
     "prediction": "0.00 [-0.07, 0.07]; 0.20 [0.15, 0.25]; 3% [-13, 21]",
     "real-video": "-1% [-7, 6]",
-    "scaling": "0.240 [0.055, 0.454]",
+    "scaling": "0.34 [0.13, 0.50]",
     "scaling_law": "0.04574 [0.03609, 0.05797]; 0.6262 [0.6175, 0.6349]",
 }
-"""By study, the values with intervals that the manual of 0.5.0 quoted."""
+"""By study, the values with intervals that the manual of 0.5.0 quoted. The exponent of "scaling"
+was 0.240 [0.055, 0.454] there, when its noisy small sizes counted as much as the large ones."""
 
 
 @pytest.fixture(scope="module")

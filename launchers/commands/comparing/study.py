@@ -388,6 +388,7 @@ def _report(asked: "StudyRequest", *, mark: bool = False, out: Path | None = Non
     from pvvae.workflows.study.outcomes import file_name, read_outcomes, write_outcome
     from pvvae.workflows.study.pages.page import write_study_page
     from pvvae.workflows.study.runs.gathering import found_now
+    from pvvae.workflows.study.scaling.stored_forecasts import store_forecasts
     from pvvae.workflows.study.spec.law_study import LawStudy
 
     arithmetic = TrainingFlops(out or asked.folder, count_optimizer=asked.study.count_optimizer)
@@ -412,6 +413,8 @@ def _report(asked: "StudyRequest", *, mark: bool = False, out: Path | None = Non
         from launchers.studies.laws import write_forecasts
 
         write_forecasts(study, asked.whole.cells, outcomes)
+    for path in store_forecasts(asked.reported, outcomes) if out is None else ():
+        print(f"{path}: commit this forecast, then add its size to the study to test it")
     if asked.study.answer.doubling:
         print(*analyse(asked.reported, outcomes).opening, sep="\n")
     print(write_study_page(asked.reported, outcomes, out or asked.folder, command=asked.again))

@@ -3,11 +3,9 @@
 import math
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
-from itertools import pairwise
 from statistics import fmean
 
 from pvvae.config import apply_values
-from pvvae.errors import ConfigError
 from pvvae.metrics.closing_line import LEAST_MOTION
 from pvvae.workflows.study.answers.claims import (
     Answered,
@@ -23,7 +21,6 @@ from pvvae.workflows.study.answers.cost_comparison import (
     convergence,
 )
 from pvvae.workflows.study.answers.doubts import (
-    curve_doubt,
     deciding_measures,
     is_unlearned,
     judged_cells,
@@ -34,22 +31,8 @@ from pvvae.workflows.study.answers.doubts import (
 )
 from pvvae.workflows.study.answers.learning_rates import Swept, shared_rate_sentences, sweeps_of
 from pvvae.workflows.study.cells import Condition, cells_of, foreign, standing
-from pvvae.workflows.study.outcomes import Arm, Outcome, arm_name, size_name
-from pvvae.workflows.study.scaling.power_law import Repetition, grouped, repetitions
-from pvvae.workflows.study.scaling.power_law_analysis import (
-    ExponentDifference,
-    Scaling,
-    difference_of_exponents,
-    measure_scaling,
-    without_smallest,
-)
-from pvvae.workflows.study.scaling.power_law_sentences import (
-    difference_sentence,
-    doubling_lines,
-    law_sentences,
-    repetition_sentence,
-    summary_lines,
-)
+from pvvae.workflows.study.outcomes import Arm, Outcome, arm_name
+from pvvae.workflows.study.scaling.curves import ScalingAnswer, answer_scaling
 from pvvae.workflows.study.spec.entries import (
     HELD_OUT,
     RECONSTRUCTION,
@@ -63,19 +46,6 @@ COLOURS = 240
 """Number of colours that the report's plots can refer to."""
 SUMMARY_LINES = 5
 """The most lines in a summary. Ours: with one plot, they fit the first screen."""
-
-
-@dataclass(frozen=True, kw_only=True)
-class ScalingAnswer:
-    """The power laws of a scaling study, and the sentences about them."""
-
-    found: Mapping[str, Scaling]
-    """The fitted law of each curve; curves that no law can be fitted to are left out."""
-    differences: Mapping[tuple[str, str], ExponentDifference]
-    repetitions: tuple[Repetition, ...]
-    sentences: tuple[str, ...]
-    doubts: Mapping[str, str]
-    """For each doubtful curve, why training may not explain it. Its fit counts as degenerate."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -114,7 +84,6 @@ class Analysis:
         ]
         labels = {measure.name: measure.label for measure in self.study.columns}
         return list(self.doubts) or [
-            *(self.laws.doubts.values() if self.laws else ()),
             *(claim.sentence for claim in self.claims),
             *(f"No verdict on {labels[name]}: {why}." for name, why in self.withheld.items()),
             *shared_rate_sentences(self.study, self.cells, self.claims),
@@ -131,30 +100,16 @@ class Analysis:
     @property
     def opening(self) -> list[str]:
         """The sentences at the top of the page: all of them, or the study's summary."""
-        if self.doubts or not self.study.answer.summary:
+        if self.doubts or not (self.study.answer.summary or self.study.answer.kind == "scaling"):
             return self.sentences
-        found, doubts = (self.laws.found, self.laws.doubts) if self.laws else ({}, {})
-        curves = [[doubt] for doubt in doubts.values()] + [
-            self._doubling(name, law) + summary_lines(name, law, self.study, self.cells)
-            for name, law in found.items()
-            if name not in doubts
-        ]
-        # Every curve gets its first line; the remaining room goes to the first curves.
-        ranked = [lines[0] for lines in curves] + [line for lines in curves for line in lines[1:]]
-        kept = set(ranked[:SUMMARY_LINES])
-        lines = [line for lines in curves for line in lines if line in kept]
+        if self.study.answer.kind == "scaling" and self.laws and self.laws.sentences:
+            return list(self.laws.sentences[:3])
+        lines = []
         if self.study.answer.steps and self.concludes(self.study.answer.y):
             lines += [sooner.sentence for sooner in self.sooner]
         if not lines:
             lines = list(dict.fromkeys([*self.sentences[:1], *self._savings, *self.sentences]))
         return lines[:SUMMARY_LINES]
-
-    def _doubling(self, name: str, law: Scaling) -> list[str]:
-        """What twice the size would gain, and the first claim, if the study asks for that."""
-        if not self.study.answer.doubling:
-            return []
-        claims = [claim.sentence for claim in self.claims[:1]]
-        return doubling_lines(name, law, self.study, self.cells) + claims
 
     @property
     def _savings(self) -> list[str]:
@@ -248,7 +203,7 @@ def analyse(study: Study, outcomes: Sequence[Outcome], *, command: str = "") -> 
         cells=tuple(cells),
         foreign=tuple(foreign(study, outcomes)),
         claims=tuple(claims),
-        laws=_laws(study, cells) if kind == "scaling" or study.answer.curves else None,
+        laws=answer_scaling(study, cells) if kind == "scaling" or study.answer.curves else None,
         sooner=tuple(convergence(study, full)) if kind in ("curves", "benchmark") else (),
         compared=tuple(compare_at_equal_costs(study, cells))
         if kind in ("pareto", "curves")
@@ -272,53 +227,6 @@ def _with_stored_labels(study: Study, cells: Sequence[Condition]) -> Study:
             better=given.better or ("higher" if words["better"] == "higher" else "lower"),
         )
     return replace(study, measures=measures) if stored else study
-
-
-def _laws(study: Study, cells: Sequence[Condition]) -> ScalingAnswer:
-    answer, measure = study.answer, study.drawn
-    label, size = measure.label, size_name(answer.x)
-    if measure.higher_is_better:
-        words = f"{label} rises as it gets better: a law of a loss is not fitted to it."
-        return ScalingAnswer(
-            found={}, differences={}, repetitions=(), sentences=(words,), doubts={}
-        )
-    groups = grouped(cells, answer)
-    found: dict[str, Scaling] = {}
-    sentences: list[str] = []
-    doubts = {name: doubt for name in groups if (doubt := curve_doubt(name, study, cells))}
-    for name, runs in groups.items():
-        try:
-            found[name] = measure_scaling(
-                runs, allow_pure=answer.summary, target=answer.targets.get(name)
-            )
-            if name not in doubts:
-                sentences.append(" ".join(law_sentences(name, found[name], loss=label, size=size)))
-        except ConfigError as error:
-            sentences.append(f"{name}: {error}.")
-    differences = {}
-    for one, other in pairwise(name for name in found if name not in doubts):
-        degenerate = [name for name in (one, other) if found[name].degenerate]
-        try:
-            differences[one, other] = difference_of_exponents(groups[one], groups[other])
-        except ConfigError as error:
-            sentences.append(f"{one} and {other}: {error}.")
-            continue
-        sentences.append(
-            difference_sentence(one, other, differences[one, other], degenerate=degenerate)
-        )
-    if answer.summary:
-        found = {n: without_smallest(law, target=answer.targets.get(n)) for n, law in found.items()}
-    for name in found.keys() & doubts.keys():
-        found[name] = replace(found[name], degenerate=(doubts[name],))
-    repeated = repetitions([c for c in cells if answer.curve_of(c.arm) is not None], answer.x)
-    sentences += [words] if (words := repetition_sentence(repeated, size=size)) else []
-    return ScalingAnswer(
-        found=found,
-        differences=differences,
-        repetitions=tuple(repeated),
-        sentences=tuple(sentences),
-        doubts=doubts,
-    )
 
 
 # --- Warnings that a gFVD may measure only the decoder

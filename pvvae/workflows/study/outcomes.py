@@ -227,8 +227,13 @@ def size_name(x: str) -> str:
 
 
 def size_of(outcome: Outcome, x: str) -> float | None:
-    """A run's size ``x``, such as its samples or parameters; None unless it is positive."""
+    """A run's size ``x``, such as its samples or parameters; None unless it is positive.
+
+    A run counts only the data that it has seen, so it has no more videos than distinct clips.
+    """
     size = outcome.data.get(x, outcome.costs.get(x))
+    if size is not None and x == "videos":
+        size = min(size, outcome.data.get("unique_samples", size))
     return None if size is None or not size > 0 else size
 
 

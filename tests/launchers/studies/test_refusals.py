@@ -9,6 +9,7 @@ from launchers import cli
 from pvvae.config.codec import SHIPPED_CONFIGS
 from pvvae.errors import ConfigError
 from pvvae.workflows.study.answerable import inherited_shortcomings, is_released, shortcomings
+from pvvae.workflows.study.scaling import power_law_analysis
 from pvvae.workflows.study.spec.study import read_study
 
 
@@ -50,10 +51,10 @@ def test_a_dry_run_warns_after_its_commands(plain, path, capsys):
     assert "pvvae train" in before and after and "pvvae train" not in after
 
 
-def test_a_law_needs_five_sizes_of_a_loss(study, plain):
-    as_law(plain, 4)
-    assert "needs 5 sizes, and curve 'all' has 4; add 1 more, or run" in study("--dry-run")[1]
-    as_law(plain, 5)
+def test_a_law_needs_three_sizes_of_a_loss(study, plain):
+    as_law(plain, 2)
+    assert "needs 3 sizes, and curve 'all' has 2; add 1 more, or run" in study("--dry-run")[1]
+    as_law(plain, 3)
     assert study("--dry-run") == (0, "")
     assert "fitted to a loss" in study("--dry-run", "measures.psnr.better=higher")[1]
 
@@ -63,7 +64,8 @@ def test_a_claim_about_a_row_that_is_not_run_is_refused(study):
     assert status == 2 and "claims[0]: arm:" in said
 
 
-def test_a_released_study_passes_on_only_its_own_shortcomings(path):
+def test_a_released_study_passes_on_only_its_own_shortcomings(path, monkeypatch):
+    monkeypatch.setattr(power_law_analysis, "FEWEST", 5)  # the study has four sizes
     released = SHIPPED_CONFIGS / "studies/real_video.yaml"
     path.write_text("extends: configs/studies/real_video.yaml\n")
     assert is_released(released) and not is_released(path)

@@ -1,11 +1,11 @@
 """Testing a study's claims: two arms compared over paired seeds, or two measures correlated."""
 
 import math
-import re
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import Literal
 
+from pvvae.workflows.study.answers.figures import interval_words, plain_minus, with_space
 from pvvae.workflows.study.cells import Condition, cell_of, left_out
 from pvvae.workflows.study.outcomes import arm_name
 from pvvae.workflows.study.spec.entries import ClaimEntry, Measure, references
@@ -163,10 +163,15 @@ def effect_of(
     measure: Measure, values: Mapping[P, float], others: Mapping[P, float]
 ) -> Effect | None:
     """The paired effect, as a relative change where meaningful; None without a common seed."""
-    positive = all(value > 0 for value in (*values.values(), *others.values()))
+    relative = is_relative(measure, (*values.values(), *others.values()))
+    return paired_effect(values, others, relative=relative)
+
+
+def is_relative(measure: Measure, values: Iterable[float]) -> bool:
+    """Whether changes among these values are given in percent, rather than as differences."""
     is_ratio = measure.unit in DIFFERENCES or measure.value.endswith(SHARES)
     is_signed = f"_{measure.value}".endswith(SIGNED)
-    return paired_effect(values, others, relative=positive and not (is_ratio or is_signed))
+    return all(value > 0 for value in values) and not (is_ratio or is_signed)
 
 
 def sentence_of(
@@ -207,6 +212,16 @@ def amount(change: float, effect: Effect, measure: Measure) -> str:
     return f"{text}%" if effect.relative else f"{text} {measure.unit}".rstrip()
 
 
+def change_words(effect: Effect, unit: str = "", *, sign: int = 1) -> str:
+    """A change with its interval, for a sentence. A ``sign`` of -1 states it as a fall."""
+    suffix = "%" if effect.relative else with_space(unit)
+    value, *ends = (
+        _digits(one, effect) + suffix
+        for one in (sign * effect.change, *sorted(sign * end for end in effect.interval or ()))
+    )
+    return value + (interval_words(*ends, level=LEVEL) if ends else "")
+
+
 def ends_of(effect: Effect, *, sign: int) -> str:
     """An effect's interval in brackets, stated as a rise (``sign`` 1) or as a fall (-1)."""
     ends = sorted(sign * end for end in effect.interval or ())
@@ -221,11 +236,6 @@ def _digits(change: float, effect: Effect) -> str:
     sizes = [scale * size for size in (half, *map(abs, ends)) if size > 0]
     places = max((-math.floor(math.log10(size)) for size in sizes), default=0)
     return plain_minus(f"{scale * change:z.{min(max(places, 0), 4)}f}")  # z: no minus before zero
-
-
-def plain_minus(text: str) -> str:
-    """Replace the hyphen of each negative number by a typographic minus sign."""
-    return re.sub(r"(?<![\w-])-(?=\d)", "−", text)
 
 
 def _verdict(measure: Measure, effect: Effect | None) -> Verdict:

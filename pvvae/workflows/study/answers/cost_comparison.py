@@ -6,6 +6,7 @@ from statistics import fmean
 
 from pvvae.metrics.score_catalog import SCORES
 from pvvae.workflows.study.answers.claims import compared_cells, effect_of, sentence_of
+from pvvae.workflows.study.answers.figures import named
 from pvvae.workflows.study.cells import Condition, cell_of, left_out, looks, without_repeated_curves
 from pvvae.workflows.study.spec.entries import Measure
 from pvvae.workflows.study.spec.study import Study
@@ -153,11 +154,6 @@ def _compared(measure: Measure, equal: Equal, *, remark: str) -> Compared:
     said = [sentence_of(named(who), measure, effect) for who, effect in effects.items()]
     at = f"At equal {name} ({shown(equal.at, equal.cost)}), against {named(first)}"
     return Compared(equal=equal, effects=effects, sentence=f"{at}: {'; '.join(said)}{remark}.")
-
-
-def named(name: str) -> str:
-    """The name of an arm within a sentence: in quotation marks if it has a comma."""
-    return f"“{name}”" if "," in name else name
 
 
 def pareto_front(cells: Sequence[Condition], measure: Measure, cost: str) -> dict[str, bool]:

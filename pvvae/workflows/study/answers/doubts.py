@@ -155,12 +155,12 @@ def curve_doubt(name: str, study: Study, cells: Sequence[Condition]) -> str:
 
 
 def sized_cells(
-    name: str, study: Study, cells: Sequence[Condition]
+    name: str, study: Study, cells: Sequence[Condition], *, measure: Measure | None = None
 ) -> list[tuple[float, Condition]]:
-    """The cells of a scaling curve that have values, by rising mean size."""
-    found = []
+    """The rows of a scaling curve that have ``measure`` or ``answer.y``, by rising mean size."""
+    found, y = [], measure.name if measure else study.answer.y
     for cell in cells:
         sizes = [size for one in cell.sound if (size := size_of(one, study.answer.x))]
-        if study.answer.curve_of(cell.arm) == name and sizes and cell.values(study.answer.y):
+        if study.answer.curve_of(cell.arm) == name and sizes and cell.values(y):
             found.append((fmean(sizes), cell))
     return sorted(found, key=lambda pair: pair[0])

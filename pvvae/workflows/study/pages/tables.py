@@ -334,6 +334,11 @@ def plain_analysis(analysis: Analysis) -> dict[str, Any]:
                 for (one, other), difference in analysis.laws.differences.items()
             ],
             "repetitions": [asdict(repetition) for repetition in analysis.laws.repetitions],
+            "forecasts": [
+                asdict(test) | {"errors": test.errors if test.results else None}
+                for test in analysis.laws.forecasts
+            ],
+            "gains": [asdict(gain) for gain in analysis.laws.gains],
         },
         "sooner": [
             asdict(sooner) | {"measure": _plain_measure(sooner.measure)}

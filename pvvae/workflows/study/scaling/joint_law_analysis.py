@@ -286,9 +286,21 @@ def runs_digest(runs: Sequence[LawRun]) -> str:
 
 
 def write_forecast(path: Path, forecast: Forecast) -> None:
-    """Write it as JSON, in which an end of the interval that is unknown is null."""
-    loss = {k: v if math.isfinite(v) else None for k, v in asdict(forecast.loss).items()}
-    write_json(path, asdict(forecast) | {"loss": loss} | formats.stamp())
+    """Write it as JSON."""
+    write_json(path, asdict(forecast) | {"loss": plain_loss(forecast.loss)} | formats.stamp())
+
+
+def plain_loss(loss: Estimate) -> dict[str, float | None]:
+    """A forecast loss as JSON data, in which an unknown end of the interval is null."""
+    return {key: value if math.isfinite(value) else None for key, value in asdict(loss).items()}
+
+
+def stored_loss(plain: Mapping[str, Any]) -> Estimate:
+    """The inverse of :func:`plain_loss`; call it within ``expected_form``."""
+    if not 0 < float(plain["value"]) < math.inf:
+        raise ValueError("loss.value must be above 0")
+    high = math.inf if plain["high"] is None else float(plain["high"])
+    return Estimate(float(plain["value"]), float(plain["low"]), high)
 
 
 def read_forecast(path: Path) -> Forecast | None:
@@ -301,16 +313,13 @@ def read_forecast(path: Path) -> Forecast | None:
         return None
     with expected_form(path):
         plain = formats.check(read_object(path), path)
-        loss, by_steps = plain["loss"], plain["by_steps"]
-        high = math.inf if loss["high"] is None else float(loss["high"])
-        if not 0 < float(loss["value"]) < math.inf:
-            raise ValueError("loss.value must be above 0")
+        by_steps = plain["by_steps"]
         return Forecast(
             model=str(plain["model"]),
             parameters=int(plain["parameters"]),
             videos=int(plain["videos"]),
             steps=int(plain["steps"]),
-            loss=Estimate(float(loss["value"]), float(loss["low"]), high),
+            loss=stored_loss(plain["loss"]),
             by_steps={steps: float(by_steps[steps]) for steps in sorted(by_steps, key=int)},
             law={name: float(value) for name, value in plain["law"].items()},
             identified=bool(plain["identified"]),

@@ -1,40 +1,42 @@
 """The scaling law L(D) = E + A (D / D0)^-β over one size D: observations, fit and bootstrap.
 
 The fit uses variable projection. It searches the exponent on ever finer grids, for a thousand
-bootstrap samples at once. Residuals are relative: a loss is weighted by one over its mean.
+bootstrap samples at once. Residuals are relative, and each size is weighted by how little its seeds
+scatter, since the choice of a few videos makes small sizes much noisier than large ones.
 
-Where every size has several seeds, the seed is the bootstrap's independent unit: its deviations
-from the mean curve get one random weight for all sizes, and the law is fitted again. Otherwise the
-relative residuals of single runs are resampled, which misses what a seed does to all sizes alike.
-Both are widened by Student's quantile over the normal one, as the spread of few runs is uncertain.
+The seed is the bootstrap's independent unit: its deviations from the mean curve get one random
+weight for all sizes, and the law is fitted again. The deviations are widened by Student's quantile
+over the normal one, as the spread of few seeds is uncertain. One seed gives no interval.
 """
 
 import math
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
+from functools import cached_property
+from statistics import fmean
 
 import numpy as np
 from numpy.typing import NDArray
-from scipy.special import ndtri, stdtrit
+from scipy.special import ndtri, softmax, stdtrit
 
 from pvvae import seeding
 from pvvae.errors import ConfigError
 from pvvae.workflows.study.cells import Condition
 from pvvae.workflows.study.outcomes import Outcome, size_of
-from pvvae.workflows.study.scaling.solver import LEVEL, Floats, best_scales
+from pvvae.workflows.study.scaling.solver import LEVEL, Floats
 from pvvae.workflows.study.spec.entries import Answer
 
 # --- The fit
 
 
-LOWEST, HIGHEST = 0.02, 1.2
-"""Range of exponents to search: below, a law is a logarithm or a constant; data laws of published
-work lie between 0.05 and 1 (Hoffmann et al. 0.28; Besiroglu et al., arXiv 2404.10102, 0.37)."""
-SPACING = 0.02
+LOWEST, HIGHEST = 0.02, 4.02
+"""Range of exponents to search. Ours: below it a law is a logarithm or a constant, and above it a
+step. A small network that memorises few clips has exponents well above 1."""
+SPACING = 0.1
 """Step of the first grid of exponents. Ours: with six sizes, the minimum is far wider."""
 CLOSER = np.linspace(-1.0, 1.0, 9)
 """Offsets from the best exponent that the next round tries, in units of the current spacing."""
-EXACT, ROUGH = 14, 4
+EXACT, ROUGH = 15, 5
 """Rounds of refinement: they give the exponent to 1e-10 in a fit, and to 1e-4 in a bootstrap."""
 
 
@@ -65,7 +67,7 @@ def fit(
     Args:
         losses: (B, n), all positive.
         sizes: (n,), rising.
-        weights: (n,), of squared residuals: number of runs over the squared mean loss.
+        weights: (n,), of squared residuals.
         floor: whether to fit the floor E; otherwise it is 0.
         rounds: how often the grid is refined.
     """
@@ -89,15 +91,46 @@ def _project(
     losses: Floats, weights: Floats, powers: Floats, *, floor: bool
 ) -> tuple[Floats, Floats, Floats]:
     """The best E, A and weighted sum of squares, each (B, K), for powers (B or 1, K, n)."""
-    terms = np.stack([np.ones_like(powers), powers] if floor else [powers], axis=-2)
-    scales, costs = best_scales(terms * np.sqrt(weights), losses[:, None] * np.sqrt(weights))
-    return scales[..., 0] * floor, scales[..., -1], costs
+    targets = losses[:, None]
+    scales = (powers * targets) @ weights / (powers**2 @ weights)
+    floors = np.zeros_like(scales)
+    if floor:
+        shares = weights / weights.sum()
+        mean, middle = targets @ shares, powers @ shares
+        centred = powers - middle[..., None]
+        slopes = np.maximum((centred * targets) @ shares / (centred**2 @ shares), 0.0)
+        # Where the best floor would be negative, the best law has none.
+        floors = np.maximum(mean - slopes * middle, 0.0)
+        scales = np.where(floors > 0, slopes, scales)
+    left = targets - floors[..., None] - scales[..., None] * powers
+    return floors, scales, left**2 @ weights
 
 
 # --- Observations
 
 PARAMETERS = 3
 """Number of parameters of a law: E, A, β."""
+APART = 1.2
+"""The factor by which two sizes must differ to count as different. Ours."""
+DECAYS = (0.5, 1.0, 2.0)
+"""Exponents with which the variance between seeds may fall over the size. Ours: that of a mean over
+D videos falls with 1."""
+LASTING = np.geomspace(1e-3, 1.0, 10)
+"""Shares of the smallest size's variance that may remain however large the size is. Ours."""
+
+
+def different_sizes(seen: Iterable[float]) -> list[float]:
+    """The amounts that count as different sizes, in ascending order."""
+    found: list[float] = []
+    for size in sorted(seen):
+        if not found or size >= APART * found[-1]:
+            found.append(size)
+    return found
+
+
+def has_enough_sizes(seen: Iterable[float]) -> bool:
+    """Whether a law can be fitted to runs that have seen these amounts of data."""
+    return len(different_sizes(seen)) >= PARAMETERS
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -105,7 +138,7 @@ class Observation:
     """The size, seed and loss of one run: a data point for the fit."""
 
     size: float
-    """Unique samples, or parameters."""
+    """The amount of data that it has seen, or its parameters."""
     seed: int
     loss: float
 
@@ -122,8 +155,6 @@ class SizeSample:
     """(N,): the loss of each run."""
     seeds: tuple[int, ...] = ()
     """The seed of each run."""
-    pure: bool = False
-    """Whether its laws are pure power laws, without a floor."""
 
     @property
     def counts(self) -> Floats:
@@ -138,9 +169,37 @@ class SizeSample:
         return middle
 
     @property
+    def deviations(self) -> Floats:
+        """The relative deviation (N,) of each run from the mean of its size."""
+        deviations: Floats = self.losses / self.middle[self.where] - 1.0
+        return deviations
+
+    @property
+    def is_repeated(self) -> bool:
+        """Whether most sizes have several seeds, which intervals need."""
+        return bool(np.median(self.counts) >= 2)
+
+    @cached_property
+    def scatter(self) -> Floats:
+        """The relative variance (n,) of one run at each size; zero where the seeds show none.
+
+        A few seeds say little about one size. So the variances are smoothed: they are the average
+        of curves that fall with the size, each weighted by its likelihood.
+        """
+        squares, spare = np.bincount(self.where, self.deviations**2), self.counts - 1.0
+        if not (self.is_repeated and squares.sum() > 0):
+            return np.zeros(len(self.sizes))
+        falling = (self.sizes / self.sizes[0]) ** -np.array(DECAYS)[:, None, None]
+        shapes = (LASTING[:, None] + (1 - LASTING[:, None]) * falling).reshape(-1, len(self.sizes))
+        curves = shapes * (squares / shapes).sum(axis=1, keepdims=True) / spare.sum()
+        smoothed: Floats = np.exp(softmax(-0.5 * np.log(curves) @ spare) @ np.log(curves))
+        return smoothed
+
+    @property
     def weights(self) -> Floats:
-        """Weight of each size (n,): every run's relative residual counts once."""
-        weights: Floats = self.counts / self.middle**2
+        """Weight of each size (n,): one over the variance of its mean, up to a common factor."""
+        scatter = self.scatter / self.scatter.max() if self.scatter.any() else 1.0
+        weights: Floats = self.counts / self.middle**2 / scatter
         return weights
 
     def means(self, losses: Floats) -> Floats:
@@ -150,7 +209,6 @@ class SizeSample:
 
     def laws(self, losses: Floats, *, rounds: int = EXACT, floor: bool = True) -> PowerLaws:
         """Fit a law to each row of ``losses`` (B, N), with the weights of the measured runs."""
-        floor = floor and not self.pure
         return fit(
             self.means(losses), sizes=self.sizes, weights=self.weights, floor=floor, rounds=rounds
         )
@@ -174,8 +232,9 @@ def sample_of(observations: Sequence[Observation]) -> SizeSample:
     ordered = in_order(observations)
     sizes, where = np.unique([run.size for run in ordered], return_inverse=True)
     losses = np.array([run.loss for run in ordered], dtype=np.float64)
-    if len(sizes) < PARAMETERS:
-        raise ConfigError(f"a scaling law needs at least {PARAMETERS} sizes, got {len(sizes)}")
+    if not has_enough_sizes(sizes):
+        count = len(different_sizes(sizes))
+        raise ConfigError(f"a scaling law needs at least {PARAMETERS} sizes, got {count}")
     if not losses.min() > 0:
         raise ConfigError(f"a scaling law needs losses above zero, got {losses.min():g}")
     return SizeSample(
@@ -196,22 +255,44 @@ class Repetition:
     epochs: tuple[float, float]
 
 
+def seen_size(cell: Condition, x: str) -> float | None:
+    """The amount that the runs of a row have seen, as a mean over its seeds; None if unknown."""
+    sizes = [size for outcome in cell.sound if (size := size_of(outcome, x)) is not None]
+    return fmean(sizes) if sizes else None
+
+
+def most_seen(cells: Sequence[Condition], x: str) -> float:
+    """The most of ``x`` that a run could see, if all runs take the same steps; else infinite."""
+    runs = [outcome.data for cell in cells for outcome in cell.sound]
+    is_known = all({"steps", "epochs", "unique_samples"} <= run.keys() for run in runs)
+    if x not in ("videos", "unique_samples") or not is_known:
+        return math.inf
+    if len({run["steps"] for run in runs}) != 1:
+        return math.inf
+    return float(max(round(run["unique_samples"] * max(run["epochs"], 1.0)) for run in runs))
+
+
 def grouped(cells: Sequence[Condition], answer: Answer) -> Mapping[str, tuple[Observation, ...]]:
     """The observations of each scaling curve, from valid outcomes that have a size and a loss.
 
-    At most one factor besides ``answer.by`` may vary; ``read_study`` refuses any other study.
+    Rows that have seen the same amount give one observation for each seed, which is their mean. At
+    most one factor besides ``answer.by`` may vary; ``read_study`` refuses any other study.
     """
-    groups: dict[str, list[Observation]] = {}
+    groups: dict[str, dict[tuple[float, int], list[float]]] = {}
     for cell in cells:
-        name = answer.curve_of(cell.arm)
-        if name is None:
+        name, size = answer.curve_of(cell.arm), seen_size(cell, answer.x)
+        if name is None or size is None:
             continue
         for outcome in cell.sound:
-            size, loss = size_of(outcome, answer.x), outcome.values.get(answer.y, math.nan)
-            if size is not None and math.isfinite(loss):
-                found = Observation(size=size, seed=outcome.seed, loss=loss)
-                groups.setdefault(name, []).append(found)
-    return {name: tuple(found) for name, found in groups.items()}
+            if math.isfinite(loss := outcome.values.get(answer.y, math.nan)):
+                groups.setdefault(name, {}).setdefault((size, outcome.seed), []).append(loss)
+    return {
+        name: tuple(
+            Observation(size=size, seed=seed, loss=fmean(losses))
+            for (size, seed), losses in runs.items()
+        )
+        for name, runs in groups.items()
+    }
 
 
 def repetitions(cells: Sequence[Condition], x: str) -> list[Repetition]:
@@ -219,7 +300,7 @@ def repetitions(cells: Sequence[Condition], x: str) -> list[Repetition]:
     found: dict[float, list[Outcome]] = {}
     for cell in cells:
         for outcome in cell.sound:
-            size = size_of(outcome, x)
+            size = seen_size(cell, x)
             if size is not None and {"steps", "epochs"} <= outcome.data.keys():
                 found.setdefault(size, []).append(outcome)
     return [
@@ -254,49 +335,41 @@ class Intervals:
 
 
 def redrawn(sample: SizeSample, law: PowerLaws, *, seed: int, num: int = DRAWS) -> PowerLaws | None:
-    """Fit ``num`` bootstrap laws; None if there are no more runs than parameters.
+    """Fit ``num`` bootstrap laws around ``law``; None unless most sizes have several seeds.
 
     The same seed gives the same draws for any sample of the same shape, which pairs two samples.
     """
-    left = residuals(sample, law)
-    if left is None:
+    return _redrawn(sample, law.at(sample.sizes)[0], seed=seed, num=num)
+
+
+def redrawn_by_seeds(sample: SizeSample, *, seed: int, num: int = DRAWS) -> PowerLaws | None:
+    """As :func:`redrawn`, but around the measured means instead of a law."""
+    return _redrawn(sample, sample.middle, seed=seed, num=num)
+
+
+def _redrawn(sample: SizeSample, means: Floats, *, seed: int, num: int) -> PowerLaws | None:
+    if not sample.is_repeated:
         return None
-    expected = law.at(sample.sizes)[0][sample.where]
-    if sample.counts.min() >= 2:
-        return sample.laws(expected * _seed_noise(sample, seed=seed, num=num), rounds=ROUGH)
-    draws = seeding.numpy_generator(seed, "scaling").integers(0, len(left), (num, len(left)))
-    return sample.laws(expected * (1.0 + left[draws]), rounds=ROUGH)
+    losses = means * np.exp(seed_noise(sample, seed=seed, num=num))
+    return sample.laws(losses[:, sample.where], rounds=ROUGH)
 
 
-def _seed_noise(sample: SizeSample, *, seed: int, num: int) -> Floats:
-    """Factors (num, N) by which the mean of each run's size could differ with other seeds."""
+def seed_noise(sample: SizeSample, *, seed: int, num: int = DRAWS) -> Floats:
+    """Logarithms (num, n) of factors by which each size's mean could differ with other seeds."""
     seeds, which = np.unique(sample.seeds or range(len(sample.losses)), return_inverse=True)
-    weights = seeding.numpy_generator(seed, "scaling by seeds").standard_normal((num, len(seeds)))
-    deviations = sample.losses / sample.middle[sample.where] - 1.0
-    counts = sample.counts
-    widening = np.sqrt(counts / (counts - 1.0)) * _student(len(seeds) - 1)
-    factors: Floats = np.exp(sample.means(weights[:, which] * deviations) * widening)
-    return factors[:, sample.where]
+    random, counts = seeding.numpy_generator(seed, "scaling by seeds"), sample.counts
+    weights = random.standard_normal((num, len(seeds)))
+    noise = sample.means(weights[:, which] * sample.deviations)
+    noise *= np.sqrt(counts / np.maximum(counts - 1.0, 1.0))
+    # A size with a single run shows no scatter of its own, so it takes that of its neighbours.
+    noise += (counts == 1) * np.sqrt(sample.scatter) * random.standard_normal(noise.shape)
+    return noise * _student(len(seeds) - 1)
 
 
-def residuals(sample: SizeSample, law: PowerLaws) -> Floats | None:
-    """Relative residuals (N,), centred and widened; None with no more runs than parameters."""
-    num = len(sample.losses)
-    if num <= PARAMETERS:
-        return None
-    left = sample.losses / law.at(sample.sizes)[0][sample.where] - 1.0
-    fitted: float = np.sqrt(num / (num - PARAMETERS))
-    widened: Floats = (left - left.mean()) * fitted * _student(num - PARAMETERS)
-    return widened
-
-
-def redrawn_by_seeds(sample: SizeSample, *, seed: int) -> PowerLaws | None:
-    """Bootstrap around the measured means instead of the law; None if a size has only one run."""
-    counts = sample.counts
-    if counts.min() < 2:
-        return None
-    means = sample.middle[sample.where]
-    return sample.laws(means * _seed_noise(sample, seed=seed, num=DRAWS), rounds=ROUGH)
+def residuals(sample: SizeSample, law: PowerLaws) -> Floats:
+    """By how much (n,) the mean of each size lies above the law, as a share of the law."""
+    left: Floats = sample.middle / law.at(sample.sizes)[0] - 1.0
+    return left
 
 
 def interval(values: Floats) -> ConfidenceInterval:

@@ -3,13 +3,13 @@
 import math
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
+from statistics import fmean
 
 import numpy as np
 from numpy.typing import NDArray
+from scipy.special import fdtrc
 
-from pvvae import seeding
 from pvvae.workflows.study.scaling.power_law import (
-    DRAWS,
     HIGHEST,
     LOWEST,
     PARAMETERS,
@@ -18,7 +18,9 @@ from pvvae.workflows.study.scaling.power_law import (
     Observation,
     PowerLaws,
     SizeSample,
+    different_sizes,
     ends,
+    has_enough_sizes,
     in_order,
     interval,
     intervals,
@@ -26,32 +28,143 @@ from pvvae.workflows.study.scaling.power_law import (
     redrawn_by_seeds,
     residuals,
     sample_of,
+    seed_noise,
 )
 from pvvae.workflows.study.scaling.solver import LEVEL, Floats
+from pvvae.workflows.study.statistics.effects import Effect, paired_effect
+
+Expected = tuple[float, ConfidenceInterval | None]
+"""A value, and its 90% interval if there are several seeds."""
+
+# --- Whether the loss falls
+
+LARGE_FALL = 1 / 3
+"""A loss that falls by this share in every seed is said to fall, however few the seeds are. Ours:
+it is several times the scatter of any measure that we know."""
+STRICT = 0.002
+"""The significance level of the F test of a law against a constant. Ours: it is strict, since the
+nested subsets of a seed are not independent."""
+RARE = 0.01
+"""The significance level of the test of the sizes' order, and of the test of the law's form."""
+ROUNDING = 1e-24
+"""Squares of relative errors of 1e-12, which is what float64 leaves of runs without noise."""
+
+
+@dataclass(frozen=True, kw_only=True)
+class Fall:
+    """How the loss changes from the smallest size to the largest."""
+
+    first: float
+    """The mean loss at the smallest size."""
+    last: float
+    effect: Effect | None
+    """The relative change, paired by seed; None if no seed has both sizes."""
+    is_clear: bool
+    """Whether the loss falls by more than chance explains."""
+
+
+def fall_of(observations: Sequence[Observation]) -> Fall:
+    """Test whether the loss falls, whatever the form of its curve.
+
+    Few seeds leave any single test weak, so one of four is enough: the paired interval excludes
+    zero, every seed falls by ``LARGE_FALL``, every seed falls from each size to the next, or a law
+    explains far more than a constant does.
+    """
+    sample = sample_of(observations)
+    first, last = (
+        {run.seed: run.loss for run in observations if run.size == size}
+        for size in sample.sizes[[0, -1]]
+    )
+    effect = paired_effect(last, first, relative=True)
+    is_paired = effect is not None and (effect.seen or max(effect.changes) <= -LARGE_FALL)
+    is_lower = sample.middle[-1] < sample.middle[0]
+    return Fall(
+        first=float(sample.middle[0]),
+        last=float(sample.middle[-1]),
+        effect=effect,
+        is_clear=bool(is_lower and (is_paired or _is_ordered(sample) or _beats_constant(sample))),
+    )
+
+
+def _is_ordered(sample: SizeSample) -> bool:
+    """Whether each seed's loss falls at every step, in an order that chance would rarely give."""
+    curves = [sample.losses[np.equal(sample.seeds, seed)] for seed in set(sample.seeds)]
+    orders = math.prod(math.factorial(len(curve)) for curve in curves)
+    return orders >= 1 / RARE and all((np.diff(curve) < 0).all() for curve in curves)
+
+
+def _beats_constant(sample: SizeSample) -> bool:
+    means, weights = sample.middle, sample.weights
+    flat = weights @ (means - np.average(means, weights=weights)) ** 2
+    left = _unexplained(sample, sample.law())
+    noise, freedom = _noise(sample) if sample.is_repeated else (left, len(means) - PARAMETERS)
+    return _chance(flat - left, 1, noise, freedom) < STRICT
+
+
+def _unexplained(sample: SizeSample, law: PowerLaws) -> float:
+    return float(sample.weights @ (sample.middle - law.at(sample.sizes)[0]) ** 2)
+
+
+def _noise(sample: SizeSample) -> tuple[float, int]:
+    """The weighted sum of squares between seeds, and its degrees of freedom.
+
+    What a seed adds to all sizes alike is taken out, since it does not change the curve's form.
+    """
+    weights = (sample.weights * sample.middle**2 / sample.counts)[sample.where]
+    seeds, which = np.unique(sample.seeds, return_inverse=True)
+    shifts = np.bincount(which, weights * sample.deviations) / np.bincount(which, weights)
+    squares = weights @ (sample.deviations - shifts[which]) ** 2
+    return float(squares), len(sample.losses) - len(sample.sizes) - len(seeds) + 1
+
+
+def _chance(squares: float, count: int, noise: float, freedom: int) -> float:
+    """The p-value of an F test, from two sums of squares and their degrees of freedom."""
+    if min(count, freedom) < 1:
+        return 1.0
+    return float(fdtrc(count, freedom, max(squares, 0) / count / max(noise / freedom, ROUNDING)))
+
 
 # --- Degenerate fits and simpler models
 
-FEWEST = 5
-"""The fewest sizes that identify a law. Ours: with fewer, three parameters only fit the noise."""
+FEWEST = PARAMETERS
+"""The fewest sizes that a law is fitted to. It passes through three, so those cannot test it."""
+WELL_TESTED = 5
+"""The fewest sizes that must remain where a law leaves out the smallest ones. Ours."""
 NO_FLOOR = 0.01
 """A fitted floor below this fraction of the lowest loss counts as zero. Ours."""
+CLOSE = 0.005
+"""A law that misses no size by more than this share describes them, whatever a test says. Ours."""
+CLOSE_ALONE, SHARE_OF_FALL = 0.02, 0.04
+"""With one seed, a law may miss a size by this share of the loss, or by this share of the whole
+fall in logarithms. Ours."""
 
 
 def why_degenerate(sample: SizeSample, law: PowerLaws, drawn: PowerLaws | None) -> tuple[str, ...]:
-    """The reasons why a fit is degenerate, if any; ``drawn`` holds its bootstrap laws."""
-    found = []
-    if len(sample.sizes) < FEWEST:
-        found.append(f"{len(sample.sizes)} sizes, fewer than {FEWEST}")
+    """The reasons why a fit is no law, if any; ``drawn`` holds its bootstrap laws."""
     if law.scales[0] <= 0:
-        found.append("the loss does not fall (A = 0)")
-    else:
-        found += _of_exponent(law, drawn)
-        if not sample.pure and not has_floor(sample, law):
-            found.append("no floor shows (E ≈ 0)")
-    rises = _rises(sample)
-    if rises:
-        found.append(f"the loss rises from {' and from '.join(rises)}")
-    return tuple(found)
+        return ("the fitted curve is flat",)
+    is_open = at_edge(law.exponents).any()
+    if is_open and law.exponents[0] > 1:
+        return ("the loss falls in a single step",)
+    if misfits(sample, law):
+        worst = abs(left := residuals(sample, law)).argmax()
+        size = sample.sizes[worst]
+        return (f"the closest one misses the size {size:,.0f} by {abs(left[worst]):.1%}",)
+    if is_open:
+        return ("the loss falls evenly with each doubling, which determines no exponent",)
+    if drawn is not None:
+        low, high = both = np.array(interval(drawn.exponents))
+        if at_edge(both).any() and low < 0.5 and high > 1:  # it may be shallow, or steep
+            return ("the runs do not determine its exponent",)
+    return ()
+
+
+def misfits(sample: SizeSample, law: PowerLaws) -> bool:
+    """Whether the law misses the sizes by more than their scatter explains."""
+    worst, spare = abs(residuals(sample, law)).max(), len(sample.sizes) - PARAMETERS
+    if sample.is_repeated and spare:
+        return worst > CLOSE and _chance(_unexplained(sample, law), spare, *_noise(sample)) < RARE
+    return bool(worst > max(CLOSE_ALONE, SHARE_OF_FALL * np.ptp(np.log(sample.middle))))
 
 
 def has_floor(sample: SizeSample, law: PowerLaws) -> bool:
@@ -59,34 +172,10 @@ def has_floor(sample: SizeSample, law: PowerLaws) -> bool:
     return bool(law.floors[0] >= NO_FLOOR * sample.middle.min())
 
 
-def _of_exponent(law: PowerLaws, drawn: PowerLaws | None) -> list[str]:
-    if _at_edge(law.exponents).any():
-        return [f"β = {law.exponents[0]:g} lies at the edge of what was looked at"]
-    if drawn is not None and _at_edge(np.array(interval(drawn.exponents))).any():
-        return ["the interval of β reaches the edge of what was looked at"]
-    return []
-
-
-def _at_edge(exponents: Floats) -> NDArray[np.bool_]:
+def at_edge(exponents: Floats) -> NDArray[np.bool_]:
+    """Which exponents lie at an end of the range that is searched."""
     rounding = 1e-6  # a hundredth of what the roughest fit leaves of an exponent
     return (exponents < LOWEST + rounding) | (exponents > HIGHEST - rounding)
-
-
-def _rises(sample: SizeSample) -> list[str]:
-    """Steps to a larger size at which the loss rises by more than two standard errors."""
-    means, counts = sample.middle, sample.counts
-    spare = len(sample.losses) - len(means)
-    squares = ((sample.losses / means[sample.where] - 1.0) ** 2).sum()
-    variance = squares / spare if spare else 0.0  # with one seed for each size, any rise counts
-    errors = np.sqrt(variance * (1.0 / counts[:-1] + 1.0 / counts[1:]))
-    risen = np.flatnonzero(means[1:] > means[:-1] * (1.0 + 2.0 * errors))
-    return [f"{sample.sizes[i]:,.0f} to {sample.sizes[i + 1]:,.0f}" for i in risen]
-
-
-UNDECIDED = 2.0
-"""A smaller difference in AIC decides nothing (Burnham and Anderson, 2002, section 2.6)."""
-ROUNDING = 1e-24
-"""Squares of relative errors of 1e-12, which is what float64 leaves of runs without noise."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -106,11 +195,11 @@ def against_rivals(sample: SizeSample, law: PowerLaws) -> Rivals:
     The criterion is corrected for few runs (Hurvich and Tsai, 1989), and counts the standard
     deviation of the noise as a parameter.
     """
-    means, weights = sample.middle, sample.weights
+    means, weights = sample.middle, sample.counts / sample.middle**2
     average = (weights * means).sum() / weights.sum()
     rivals = (average, sample.law(floor=False).at(sample.sizes)[0], law.at(sample.sizes)[0])
     errors = [(weights * (means - expected) ** 2).sum() for expected in rivals]
-    within = ((sample.losses / means[sample.where] - 1.0) ** 2).sum()
+    within = (sample.deviations**2).sum()
     constant, no_floor, whole = (
         _criterion(float(within + error), num=len(sample.losses), parameters=count)
         for count, error in enumerate(errors, start=2)
@@ -130,12 +219,48 @@ def _criterion(squares: float, *, num: int, parameters: int) -> float | None:
     return noise + 2.0 * parameters * (1.0 + (parameters + 1.0) / spare)
 
 
-# --- The forecast of the largest size
+# --- Forecasts
+
+
+def _tails(observations: Sequence[Observation]) -> list[SizeSample]:
+    """The samples that a forecast averages: all sizes, all but the smallest, and so on to three.
+
+    Real curves are rarely exact power laws, and the largest sizes say most about larger ones. So
+    the samples begin with the first one that its law describes.
+    """
+    samples = [sample_of(observations)]
+    for least in samples[0].sizes[1:]:
+        larger = [run for run in observations if run.size >= least]
+        if has_enough_sizes(run.size for run in larger):
+            samples.append(sample_of(larger))
+    first = next((i for i, one in enumerate(samples) if not misfits(one, one.law())), -1)
+    return samples[first:]
+
+
+def _averaged(values: Sequence[float], draws: Sequence[Floats]) -> Expected:
+    """The mean of several laws' values, and the interval that holds each law's own."""
+    value, held = fmean(values), [end for one in draws for end in interval(one)]
+    return value, (min(value, *held), max(value, *held)) if held else None
+
+
+def forecast_at(observations: Sequence[Observation], size: float, *, seed: int = 0) -> Expected:
+    """The loss at ``size``, and the 90% interval of its mean over as many seeds as were run.
+
+    Raises:
+        ConfigError: with fewer than three sizes, or a loss that is not positive.
+    """
+    samples, place, draws = _tails(observations), np.array([size]), []
+    for sample in samples:
+        if (drawn := redrawn_by_seeds(sample, seed=seed)) is not None:
+            nearest = abs(np.log(sample.sizes / size)).argmin()
+            scatter = seed_noise(sample, seed=seed + 1)[:, nearest]
+            draws.append(drawn.at(place)[:, 0] * np.exp(scatter))
+    return _averaged([one.law().at(place)[0, 0] for one in samples], draws)
 
 
 @dataclass(frozen=True, kw_only=True)
 class Forecast:
-    """The loss at the largest size, as predicted by a law fitted to the smaller ones."""
+    """The loss at the largest size, as predicted from the smaller ones."""
 
     size: float
     predicted: float
@@ -154,22 +279,15 @@ class Forecast:
 def forecast_largest(observations: Sequence[Observation], *, seed: int) -> Forecast | None:
     """Predict the largest size's loss from the other sizes; None with fewer than four sizes."""
     sizes = sorted({run.size for run in observations})
-    if len(sizes) <= PARAMETERS:
+    if not has_enough_sizes(sizes[:-1]):
         return None
     *_, before, largest = sizes
     held_out = [run.loss for run in observations if run.size == largest]
-    sample = sample_of([run for run in observations if run.size < largest])
-    law = sample.law()
-    drawn = redrawn(sample, law, seed=seed)
-    left = residuals(sample, law)
-    expected = None
-    if drawn is not None and left is not None:
-        random = seeding.numpy_generator(seed, "forecast")
-        noise = random.choice(left, (DRAWS, len(held_out))).mean(axis=1)
-        expected = interval(drawn.at(np.array([largest]))[:, 0] * (1.0 + noise))
+    smaller = [run for run in observations if run.size < largest]
+    predicted, expected = forecast_at(smaller, largest, seed=seed)
     return Forecast(
         size=largest,
-        predicted=float(law.at(np.array([largest]))[0, 0]),
+        predicted=predicted,
         interval=expected,
         measured=float(np.mean(held_out)),
         repeated=float(np.mean([run.loss for run in observations if run.size == before])),
@@ -182,6 +300,8 @@ DEFAULT_TARGET = 0.9
 """The target where none is given, relative to the loss at the largest size."""
 SATURATED = 0.01
 """Relative loss within which more data counts as no gain. Ours: 0.04 dB of an MSE."""
+PLATEAU = 4
+"""The least factor in size over which a saturated loss must stay level. Ours: two doublings."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -212,10 +332,17 @@ def _sizes(laws: PowerLaws, target: float) -> Floats:
 
 
 def saturated_from(sample: SizeSample) -> float | None:
-    """The smallest size whose mean loss no larger size beats clearly; None if only the largest."""
-    means = sample.middle
-    for place, size in enumerate(sample.sizes[:-1].tolist()):
-        if means[place:].max() <= (1 + SATURATED) * means[place:].min():
+    """The smallest size from which on the mean loss stays level; None if there is none.
+
+    Noisy means can agree by chance, so each seed's own curve must be nearly level too.
+    """
+    for place, size in enumerate(sample.sizes.tolist()):
+        if sample.sizes[-1] < PLATEAU * size:
+            break
+        means, larger = sample.middle[place:], sample.where >= place
+        curves = (sample.losses[larger & np.equal(sample.seeds, s)] for s in set(sample.seeds))
+        spread = max(curve.max() / curve.min() for curve in curves if len(curve))
+        if means.max() <= (1 + SATURATED) * means.min() and spread <= 1 + 2 * SATURATED:
             return float(size)
     return None
 
@@ -237,9 +364,10 @@ class Scaling:
     smallest: float
     """The smallest fitted size, D0, by which sizes are divided."""
     intervals: Intervals | None
-    """The parameters' 90% intervals; None unless there are more runs than parameters."""
+    """The parameters' 90% intervals; None unless most sizes have several seeds."""
     by_seeds: Intervals | None
-    """Intervals bootstrapped around the measured means; None if a size has only one seed."""
+    """Intervals bootstrapped around the measured means; None where ``intervals`` is."""
+    fall: Fall
     rivals: Rivals
     forecast: Forecast | None
     """None with fewer than four sizes."""
@@ -248,11 +376,13 @@ class Scaling:
     band: tuple[tuple[float, float, float], ...]
     """Size and 90% interval of the law, from the smallest size to the largest."""
     pure: bool = False
-    """Whether the law was fitted without a floor."""
+    """Whether the law shows no floor."""
     needed: Needed | None = None
     """The size for a target loss."""
     of_all_sizes: Forecast | None = None
     """The forecast with all sizes, where the law leaves out those below ``smallest``."""
+    withheld: tuple[float, ...] = ()
+    """The sizes that test a forecast. They are among ``observations``, but are not fitted."""
 
     def at(self, size: float) -> float:
         """The law's loss."""
@@ -262,6 +392,17 @@ class Scaling:
     def sizes(self) -> tuple[float, ...]:
         """The distinct sizes, in ascending order."""
         return tuple(sorted({run.size for run in self.observations}))
+
+    @property
+    def fitted(self) -> list[Observation]:
+        """The runs that the law was fitted to."""
+        larger = (run for run in self.observations if run.size >= self.smallest)
+        return [run for run in larger if run.size not in self.withheld]
+
+    @property
+    def is_tested(self) -> bool:
+        """Whether there are more different sizes than any law would pass through."""
+        return len(different_sizes(run.size for run in self.fitted)) > PARAMETERS
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -279,41 +420,41 @@ def measure_scaling(
     observations: Sequence[Observation],
     *,
     seed: int = 0,
-    allow_pure: bool = False,
+    allow_pure: bool = True,
     target: float | None = None,
+    withheld: Sequence[Observation] = (),
 ) -> Scaling:
     """Fit a power law, and compute its intervals, tests and forecast.
 
     Args:
         observations: the loss of each run; lower is better.
         seed: the random seed of the bootstrap.
-        allow_pure: where no floor shows, fit a pure power law instead of calling the fit
-            degenerate.
+        allow_pure: whether a law in which no floor shows counts as a law.
         target: the loss to find the size for; None is a tenth below the largest size's.
+        withheld: further runs, which count for the fall of the loss but are not fitted.
 
     Raises:
         ConfigError: with fewer than three sizes, or a loss that is not positive.
     """
     sample = sample_of(observations)
     law = sample.law()
-    rivals = against_rivals(sample, law)
-    if allow_pure and not has_floor(sample, law):
-        sample = replace(sample, pure=True)
-        law = sample.law()
-    drawn = redrawn(sample, law, seed=seed)
+    drawn, pure = redrawn(sample, law, seed=seed), not has_floor(sample, law)
+    unwanted = ("no floor shows",) if pure and not allow_pure else ()
     return Scaling(
-        observations=tuple(in_order(observations)),
+        observations=tuple(in_order([*observations, *withheld])),
         floor=float(law.floors[0]),
         scale=float(law.scales[0]),
         exponent=float(law.exponents[0]),
         smallest=law.smallest,
         intervals=intervals(drawn, fitted=law),
         by_seeds=intervals(redrawn_by_seeds(sample, seed=seed), fitted=law),
-        rivals=rivals,
+        fall=fall_of([*observations, *withheld]),
+        rivals=against_rivals(sample, law),
         forecast=forecast_largest(observations, seed=seed),
-        degenerate=why_degenerate(sample, law, drawn),
+        degenerate=why_degenerate(sample, law, drawn) + unwanted,
         band=_band(sample, drawn),
-        pure=sample.pure,
+        pure=pure,
+        withheld=tuple(sorted({run.size for run in withheld})),
         needed=size_needed(law, drawn, target or DEFAULT_TARGET * float(sample.middle[-1])),
     )
 
@@ -323,25 +464,29 @@ def without_smallest(found: Scaling, *, target: float | None = None) -> Scaling:
 
     Very few samples often lie above a power law. As few sizes as possible are left out.
     """
-    if found.degenerate:
-        for least in found.sizes[1 : max(len(found.sizes) - FEWEST + 1, 0)]:
-            larger = [run for run in found.observations if run.size >= least]
-            law = measure_scaling(larger, allow_pure=True, target=target)
-            if not law.degenerate:
-                return replace(law, observations=found.observations, of_all_sizes=found.forecast)
+    sizes = sorted({run.size for run in found.fitted}) if found.degenerate else []
+    for least in sizes[1 : max(len(sizes) - WELL_TESTED + 1, 0)]:
+        law = measure_scaling([run for run in found.fitted if run.size >= least], target=target)
+        if law.fall.is_clear and not law.degenerate:
+            law = replace(law, observations=found.observations, withheld=found.withheld)
+            return replace(law, fall=found.fall, of_all_sizes=found.forecast)
     return found
 
 
-def gain_of_doubling(found: Scaling) -> tuple[float, ConfidenceInterval | None]:
-    """The share by which the law's loss falls at twice the largest size, and its 90% interval."""
-    runs = [run for run in found.observations if run.size >= found.smallest]
-    sample, largest = replace(sample_of(runs), pure=found.pure), found.sizes[-1]
-    gain = 1 - found.at(2 * largest) / found.at(largest)
-    if (drawn := redrawn(sample, sample.law(), seed=0)) is None:
-        return gain, None
-    before, after = drawn.at(np.array([largest, 2 * largest])).T
-    low, high = interval(1 - after / before)
-    return gain, (min(low, gain), max(high, gain))
+def gain_of_doubling(found: Scaling, *, at_most: float = math.inf) -> Expected:
+    """The share by which the loss should fall at twice the largest size, and its 90% interval.
+
+    ``at_most`` is the most data that a run can see in its steps.
+    """
+    samples, largest = _tails(found.observations), found.sizes[-1]
+
+    def gains(laws: PowerLaws) -> Floats:
+        before, after = laws.at(np.array([largest, min(2 * largest, at_most)])).T
+        shares: Floats = 1 - after / before
+        return shares
+
+    draws = [gains(drawn) for one in samples if (drawn := redrawn_by_seeds(one, seed=0))]
+    return _averaged([gains(one.law())[0] for one in samples], draws)
 
 
 def difference_of_exponents(

@@ -1,57 +1,46 @@
-"""A scaling law over one size in words: its fit, its forecast and the data for a target loss."""
+"""A scaling law over one size in words: its verdict, its fit and its forecasts."""
 
 import math
 from collections.abc import Sequence
+from statistics import fmean
 
-from pvvae.workflows.study.answers.claims import effect_of, plain_minus, sentence_of
-from pvvae.workflows.study.answers.doubts import sized_cells
-from pvvae.workflows.study.cells import Condition
-from pvvae.workflows.study.outcomes import loss_format, size_name
-from pvvae.workflows.study.scaling.power_law import ConfidenceInterval, Repetition, sample_of
+import numpy as np
+
+from pvvae.workflows.study.answers.claims import change_words
+from pvvae.workflows.study.answers.figures import counted, estimate_words, named, off_by
+from pvvae.workflows.study.cells import listed
+from pvvae.workflows.study.outcomes import loss_format
+from pvvae.workflows.study.scaling.joint_law_sentences import AIM
+from pvvae.workflows.study.scaling.power_law import (
+    APART,
+    ConfidenceInterval,
+    Repetition,
+    sample_of,
+)
 from pvvae.workflows.study.scaling.power_law_analysis import (
+    FEWEST,
+    NO_FLOOR,
     SATURATED,
-    UNDECIDED,
     ExponentDifference,
     Forecast,
-    Needed,
-    Rivals,
     Scaling,
+    at_edge,
     gain_of_doubling,
     saturated_from,
 )
-from pvvae.workflows.study.spec.study import Study
+from pvvae.workflows.study.scaling.solver import LEVEL
+from pvvae.workflows.study.scaling.stored_forecasts import ForecastTest
 
-# --- The detailed answer
+# --- The verdict and the law
 
+ONE_SEED = "One seed gives no interval, so add seeds to learn how much of this is chance."
 DETECTABLE = (1.645 + 0.842) / 1.645
 """The difference that is found with a power of 80%, in half-widths of a normal 90% interval."""
 
 
-def law_sentences(name: str, found: Scaling, *, loss: str, size: str) -> list[str]:
-    """Describe one arm's power law, its reliability and its forecast of the largest size.
-
-    Args:
-        name: the arm's name.
-        found: its fitted law.
-        loss: label of the measure.
-        size: the name of the quantity D, such as parameters.
-    """
-    sentences = [_verdict(name, found, loss, size)]
-    if identified(found):
-        sentences.append(_law(found))
-    if found.degenerate:
-        sentences.append(
-            f"The fit is degenerate, so no law is given: {'; '.join(found.degenerate)}."
-        )
-    if found.forecast is not None and scales(found):
-        sentences.append(_forecast(found.forecast))
-    return sentences
-
-
 def scales(found: Scaling) -> bool:
-    """Whether the loss falls with size, and a law beats a constant by over ``UNDECIDED`` in AIC."""
-    constant = found.rivals.constant
-    return constant is not None and constant > UNDECIDED and found.scale > 0
+    """Whether the loss clearly falls with size, by a power law or otherwise."""
+    return found.fall.is_clear
 
 
 def identified(found: Scaling) -> bool:
@@ -59,70 +48,121 @@ def identified(found: Scaling) -> bool:
     return scales(found) and not found.degenerate
 
 
-def _verdict(name: str, found: Scaling, loss: str, size: str) -> str:
-    runs = f"{len(found.sizes)} sizes, {len(found.observations)} runs"
-    constant = found.rivals.constant
-    if constant is None:
-        return f"{name}: too few runs to tell whether {loss} falls with {size} ({runs})."
-    verdict = f"{loss} falls with {size}" if scales(found) else f"no scaling with {size} seen"
-    return plain_minus(f"{name}: {verdict} (ΔAIC {constant:.1f} over a constant; {runs}).")
+def about(name: str, clause: str) -> str:
+    """Turn a clause about a curve into a sentence. A study's only curve has no ``name``."""
+    return f"For {named(name)}, {clause}." if name else f"{clause[0].upper()}{clause[1:]}."
 
 
-def _law(found: Scaling) -> str:
-    ends, form = found.intervals, loss_format(found.floor + found.scale)
-    exponent = f"β = {found.exponent:.2f}{interval_text(ends.exponent if ends else None, '.2f')}"
-    floor = f"E = {found.floor:{form}}{interval_text(ends.floor if ends else None, form)}"
-    if found.pure:
-        law = f"{found.scale:{form}} · (D / {found.smallest:,.0f})^−{found.exponent:.2f}"
-        return f"It falls as {law}: {exponent}. No floor shows, so the law is fitted without one."
-    law = f"{found.floor:{form}} + {found.scale:{form}} · (D / {found.smallest:,.0f})^−"
-    return f"It falls as {law}{found.exponent:.2f}: {exponent}, {floor}. {_floor(found.rivals)}"
+def law_sentences(name: str, found: Scaling, *, loss: str, size: str) -> list[str]:
+    """Describe one curve: first its verdict, and then its law and how well that forecasts.
+
+    Args:
+        name: the curve's name, or empty if the study has no other.
+        found: its fitted law.
+        loss: label of the measure.
+        size: the name of the quantity D, such as parameters.
+    """
+    clauses = [_verdict(found, loss, size)]
+    if (enough := saturated_from(sample_of(found.observations))) is not None:
+        level = f"within {SATURATED:.0%} of {found.fall.last:{loss_format(found.fall.last)}}"
+        clauses.append(f"the {loss} is saturated from {counted(enough, size)} on, staying {level}")
+    if identified(found):
+        clauses.append(_law(found, loss, size))
+    if found.forecast is not None and scales(found):
+        clauses.append(_check(found.forecast, found.of_all_sizes, size))
+    return [about(name, clause) for clause in clauses]
 
 
-def _floor(rivals: Rivals) -> str:
-    if rivals.no_floor is None:
-        return "The runs are too few to tell whether there is a floor."
-    verdict = "is open" if abs(rivals.no_floor) <= UNDECIDED else "shows"
-    if rivals.no_floor < -UNDECIDED:
-        verdict = "does not show"
-    return plain_minus(f"A floor {verdict} (ΔAIC {rivals.no_floor:.1f} over a law without one).")
+def _verdict(found: Scaling, loss: str, size: str) -> str:
+    fall, (least, *_, most) = found.fall, found.sizes
+    first, last = (f"{value:{loss_format(value)}}" for value in (fall.first, fall.last))
+    ends = f"from {first} with {counted(least, size)} to {last} with {most:,.0f}"
+    if identified(found):
+        return f"the {loss} falls {ends}, {_form(found)}"
+    if scales(found):
+        return f"the {loss} falls {ends}, but no power law is given, since {found.degenerate[0]}"
+    if fall.effect is None or fall.effect.interval is None:
+        return f"the {loss} goes {ends}, and these runs cannot tell that from chance"
+    change = change_words(fall.effect)
+    if fall.effect.seen and fall.effect.change > 0:
+        return f"the {loss} rises {ends}, which is {change}"
+    return f"the {loss} does not clearly fall: it goes {ends}, which is a change of {change}"
 
 
-def _forecast(forecast: Forecast) -> str:
-    repeated = abs(forecast.repeated / forecast.measured - 1)
-    form = loss_format(forecast.measured)
-    way = "too high" if forecast.error > 0 else "too low"
+def _form(found: Scaling) -> str:
+    """A phrase that gives the law's exponent and floor."""
+    ends = found.intervals
+    exponent = estimate_words(found.exponent, ends.exponent if ends else None, level=LEVEL)
+    if ends and at_edge(np.array(ends.exponent))[1]:
+        exponent = f"{exponent.removesuffix(')')} or more)"
+    floor = estimate_words(found.floor, ends.floor if ends else None, level=LEVEL, least=3)
+    shows = not found.pure and (ends is None or ends.floor[0] > NO_FLOOR * found.floor)
+    law = f"an exponent of {exponent} and {f'a floor of {floor}' if shows else 'no clear floor'}"
+    if not found.is_tested:
+        return f"and a power law through these sizes has {law}, but three sizes cannot test it"
+    start = f" from {found.smallest:,.0f} on" if found.of_all_sizes else ""
+    return f"following a power law{start} with {law}"
+
+
+def _law(found: Scaling, loss: str, size: str) -> str:
+    form = loss_format(found.floor + found.scale)
+    floor = f"{found.floor:{form}} + " if found.floor else ""
+    base = "D" if found.smallest == 1 else f"(D / {found.smallest:,.0f})"
+    law = f"{floor}{found.scale:{form}} · {base}^−{found.exponent:.3f}"
+    runs = f"{len(found.fitted)} runs at {len({run.size for run in found.fitted})} sizes"
+    if found.withheld:
+        runs += f", without those at {listed([f'{one:,.0f}' for one in found.withheld])}"
+    return f"the fitted {loss} with D {size} is {law}, from {runs}"
+
+
+def _check(forecast: Forecast, of_all_sizes: Forecast | None, size: str) -> str:
+    value = estimate_words(forecast.predicted, forecast.interval, level=LEVEL, least=4)
+    whole = ""
+    if of_all_sizes:
+        whole = f" ({off_by(of_all_sizes.error)} with the sizes that the law leaves out)"
     return (
-        f"Its smaller sizes forecast {forecast.predicted:{form}}"
-        f"{interval_text(forecast.interval, form)} at {forecast.size:,.0f}, measured is "
-        f"{forecast.measured:{form}}: {abs(forecast.error):.1%} {way}, where repeating the size "
-        f"before is {repeated:.1%} off."
+        f"a check after the fact predicts {value} for {counted(forecast.size, size)} from the "
+        f"smaller sizes, which is {off_by(forecast.error)}{whole}, while the loss of the next "
+        f"smaller size is {off_by(forecast.repeated / forecast.measured - 1)}"
+    )
+
+
+def too_few_sizes(name: str, seen: Sequence[float], *, size: str, is_cut: bool) -> str:
+    """Why a curve has no law. ``is_cut`` says that runs ended before they had seen their data."""
+    amounts = f"{listed([f'{one:,.0f}' for one in seen])} {size}"
+    remedy = "train for more steps, or choose smaller subsets" if is_cut else "add further sizes"
+    return about(
+        name,
+        f"the runs have seen only {counted(len(seen), 'different amounts')} of data ({amounts}), "
+        f"but a scaling law needs {FEWEST}; {remedy}",
     )
 
 
 def difference_sentence(
     one: str, other: str, difference: ExponentDifference, *, degenerate: Sequence[str]
 ) -> str:
-    """Which of two arms gains more from size.
+    """Which of two curves has the steeper law.
 
     Args:
-        one: the reference arm.
-        other: the arm that is steeper, if the difference is positive.
+        one: the reference curve.
+        other: the curve that is steeper, if the difference is positive.
         difference: the exponent of ``other`` minus that of ``one``.
         degenerate: names of those whose exponents mean nothing.
     """
+    both = f"The exponents of {named(one)} and {named(other)}"
     if degenerate:
-        who = " and ".join(degenerate)
-        what = f"{who} {'is' if len(degenerate) == 1 else 'are'} degenerate"
-        return f"Exponents of {one} and {other} cannot be compared: {what}."
-    size = f"{difference.value:+z.2f}{interval_text(difference.interval, '+z.2f')}"
-    runs = f"β differs by {size}, {difference.pairs} pairs of runs"
-    if (ends := difference.interval) is None or ends[0] <= 0 <= ends[1]:
+        who = "neither has a law" if len(degenerate) > 1 else f"{named(degenerate[0])} has no law"
+        return f"{both} cannot be compared, since {who}."
+    size = estimate_words(difference.value, ends := difference.interval, level=LEVEL)
+    if ends is None or ends[0] <= 0 <= ends[1]:
         least = DETECTABLE * (ends[1] - ends[0]) / 2 if ends else 0.0
-        found = f"; one of {least:.2f} could have been found" if least else ""
-        return plain_minus(f"{other} and {one}: no difference in scaling seen ({runs}){found}.")
-    gain = "more" if difference.value > 0 else "less"
-    return plain_minus(f"{other} gains {gain} from size than {one} ({runs}).")
+        found = f", and these runs could have shown one of {least:.2f}" if least else ""
+        return f"{both} do not clearly differ: the difference is {size}{found}."
+    way = "steeper" if difference.value > 0 else "shallower"
+    return (
+        f"The law of {named(other)} is {way} than that of {named(one)}: their exponents differ by "
+        f"{size}."
+    )
 
 
 def repetition_sentence(found: Sequence[Repetition], *, size: str) -> str:
@@ -134,103 +174,114 @@ def repetition_sentence(found: Sequence[Repetition], *, size: str) -> str:
     epochs = {bound for one in found for bound in one.epochs}
     if len(steps) == 1:
         return (
-            f"All sizes were trained for {steps.pop():,.0f} steps: {first.size:,.0f} {size} were "
-            f"seen {first.epochs[1]:,.3g} times each, {last.size:,.0f} were seen "
-            f"{last.epochs[0]:,.3g} times."
+            f"All sizes were trained for {steps.pop():,.0f} steps, which is "
+            f"{_epochs(first.epochs[1])} epochs with {counted(first.size, size)} and "
+            f"{_epochs(last.epochs[0])} with {last.size:,.0f}."
         )
     if len(epochs) == 1:
         return (
-            f"All sizes were seen {epochs.pop():,.3g} times: {first.size:,.0f} {size} in "
-            f"{first.steps[1]:,.0f} steps, {last.size:,.0f} in {last.steps[0]:,.0f}."
+            f"All sizes were trained for {_epochs(epochs.pop())} epochs, which is "
+            f"{first.steps[1]:,.0f} steps with {counted(first.size, size)} and "
+            f"{last.steps[0]:,.0f} with {last.size:,.0f}."
         )
     return (
-        f"Steps go from {min(steps):,.0f} to {max(steps):,.0f} and epochs from "
-        f"{min(epochs):,.3g} to {max(epochs):,.3g}: sizes differ in both."
+        f"The sizes differ both in their steps ({min(steps):,.0f} to {max(steps):,.0f}) and in "
+        f"their epochs ({_epochs(min(epochs))} to {_epochs(max(epochs))})."
     )
 
 
-def interval_text(ends: ConfidenceInterval | None, form: str) -> str:
-    """An interval in brackets after a space; empty without one."""
-    return "" if ends is None else f" [{ends[0]:{form}}, {ends[1]:{form}}]"
+def _epochs(count: float) -> str:
+    return f"{count:,.0f}" if count >= 100 else f"{count:.3g}"
 
 
-# --- The summary
+# --- What more data would give
 
 
-def summary_lines(name: str, found: Scaling, study: Study, cells: Sequence[Condition]) -> list[str]:
-    """The summary sentences for one scaling curve, the most important first."""
-    loss, size = study.drawn.label, size_name(study.answer.x)
-    sample = sample_of(found.observations)
-    enough, form = saturated_from(sample), loss_format(sample.middle[-1])
-    limit = _limit([cell for cell in cells if study.answer.curve_of(cell.arm) == name])
-    if enough is not None:
-        return [
-            f"{name}: saturated; from {enough:,.0f} {size} on, {loss} stays within "
-            f"{SATURATED:.0%} of {sample.middle[-1]:{form}}{limit}."
-        ]
-    if not identified(found):
-        trend = "falls, but follows no clear law," if scales(found) else "shows no scaling"
-        return [f"{name}: {loss} {trend} from {_span(found)} {size}{limit}."]
-    floor = f"{found.floor:{form}} + " if found.floor else ""
-    ends = interval_text(found.intervals.exponent if found.intervals else None, ".3f")
-    base = "D" if found.smallest == 1 else f"(D / {found.smallest:,.0f})"
-    span = f"D ≥ {found.smallest:,.0f}" if found.of_all_sizes else "D"
-    lines = [
-        f"{name}: {loss} = {floor}{found.scale:{form}} · {base}^−β for {span} "
-        f"{size}, with β = {found.exponent:.3f}{ends}{limit}."
-    ]
-    if found.needed is not None:
-        lines.append(f"{name}: {loss} of {found.needed.target:{form}} {_need(found.needed, size)}.")
-    if (forecast := found.forecast) is not None:
-        whole = found.of_all_sizes
-        other = f"; {abs(whole.error):.1%} with the sizes that the law leaves out" if whole else ""
-        lines.append(
-            f"{name}: the smaller sizes forecast {forecast.predicted:{form}} at "
-            f"{forecast.size:,.0f} {size}, {abs(forecast.error):.1%} off the measured "
-            f"{forecast.measured:{form}}{other}."
+def doubling_sentence(
+    name: str, found: Scaling, *, loss: str, size: str, at_most: float, in_decibels: bool
+) -> str:
+    """What twice the largest size would gain, if a run can see ``at_most`` in its steps."""
+    most = found.sizes[-1]
+    twice = f"twice the {size} ({2 * most:,.0f} instead of {most:,.0f})"
+    if at_most < APART * most:
+        clause = (
+            f"more {size} would gain little without more steps, since a run draws only "
+            f"{at_most:,.0f} clips"
         )
-    return lines
-
-
-def doubling_lines(
-    name: str, found: Scaling, study: Study, cells: Sequence[Condition]
-) -> list[str]:
-    """What twice the largest size would gain, and what the last increase did gain."""
-    measure, size = study.drawn, size_name(study.answer.x)
-    (fewer, smaller), (most, largest) = sized_cells(name, study, cells)[-2:]
-    twice = f"{name}: twice the {size} ({2 * most:,.0f} instead of {most:,.0f})"
-    if saturated_from(sample_of(found.observations)) is not None:
-        answer = f"would probably lower {measure.label} by less than {SATURATED:.0%}"
+    elif saturated_from(sample_of(found.observations)) is not None:
+        clause = f"{twice} would probably lower the {loss} by less than {SATURATED:.0%}"
     elif scales(found):
-        gain, ends = gain_of_doubling(found)
-        verb = "would" if identified(found) else "might"
-        answer = f"{verb} lower {measure.label} by {gain:.1%}{interval_text(ends, 'z.1%')}"
-        answer += f", or {-10 * math.log10(1 - gain):.2f} dB" * (measure.value == "mse")
-        answer += "; this is a rough estimate, so add seeds" * (not identified(found))
+        gain, ends = gain_of_doubling(found, at_most=at_most)
+        verb = "would" if identified(found) and found.is_tested else "might"
+        clause = f"{twice} {verb} lower the {loss} by "
+        clause += estimate_words(gain, ends, level=LEVEL, unit="%")
+        clause += f", or {-10 * math.log10(1 - gain):.2f} dB" * in_decibels
     else:
-        answer = "cannot be judged, since these runs show no clear trend; add seeds or steps"
-    effect = effect_of(measure, largest.comparable(measure), smaller.comparable(measure))
-    last = sentence_of(f"Going from {fewer:,.0f} to {most:,.0f} {size}", measure, effect)
-    return [plain_minus(f"{twice} {answer}."), f"{last}."]
+        clause = f"these runs cannot say what {twice} would gain"
+    return about(name, clause)
 
 
-def _span(found: Scaling) -> str:
-    return f"{found.sizes[0]:,.0f} to {found.sizes[-1]:,.0f}"
-
-
-def _need(needed: Needed, size: str) -> str:
+def target_sentence(name: str, found: Scaling, *, loss: str, size: str) -> str:
+    """How much data the law needs for its target; empty without a law."""
+    if (needed := found.needed) is None or not identified(found):
+        return ""
+    target = f"{needed.target:{loss_format(needed.target)}}"
     if math.isinf(needed.size):
-        return "is below the law's floor, so more data alone will not reach it"
-    ends = f" [{', '.join(map(_rounded, needed.interval))}]" if needed.interval else ""
-    return f"needs about {_rounded(needed.size)}{ends} {size}"
+        floor = "which is below the law's floor"
+        return about(name, f"more data alone will not bring the {loss} to {target}, {floor}")
+    amount = f"about {_rounded(needed.size)} {size}{_range(needed.interval)}"
+    return about(name, f"bringing the {loss} to {target} needs {amount}")
+
+
+def _range(ends: ConfidenceInterval | None) -> str:
+    if ends is None:
+        return ""
+    high = "or more" if math.isinf(ends[1]) else f"to {_rounded(ends[1])}"
+    return f" ({LEVEL:.0%} interval: {_rounded(ends[0])} {high})"
 
 
 def _rounded(size: float) -> str:
-    return "∞" if math.isinf(size) else f"{float(f'{size:.2g}'):,.0f}"
+    return f"{float(f'{size:.2g}'):,.0f}"
 
 
-def _limit(cells: Sequence[Condition]) -> str:
-    """How many runs reached their last step before early stopping ended them."""
-    runs = [outcome.data.get("at_limit") for cell in cells for outcome in cell.sound]
-    count = sum(map(bool, runs))
-    return f" ({count} of {len(runs)} runs hit the step limit)" if count else ""
+def forecast_sentences(
+    name: str, test: ForecastTest, *, loss: str, size: str, seeds: int
+) -> list[str]:
+    """A forecast with its test, if it has one, and then what qualifies it."""
+    forecast, sizes = test.forecast, sorted({run.size for run in test.forecast.fitted})
+    low, high = ends = forecast.loss.low, forecast.loss.high
+    value = estimate_words(forecast.loss.value, ends, level=LEVEL, least=4)
+    amount, trivial = counted(forecast.amount, size), loss_format(forecast.trivial)
+    subject = f"the forecast for {amount}"
+    notes = [f"{subject} was fitted to {len(sizes)} sizes from {sizes[0]:,.0f} to {sizes[-1]:,.0f}"]
+    if len(sizes) <= FEWEST:
+        notes[0] += ", which are too few to test the law that it assumes"
+    if forecast.seen < forecast.amount:
+        notes.append(f"{subject} allows for a run seeing only {forecast.seen:,.0f} of them")
+    if not test.is_current:
+        notes.append(f"{subject} was made from other runs than those that the study has now")
+    if not test.results:
+        first = (
+            f"the {'stored' if test.is_stored else 'provisional'} forecast of the {loss} with "
+            f"{amount} is {value}, against {forecast.trivial:{trivial}} with {sizes[-1]:,.0f}"
+        )
+        then = "is tested once a row of that size is added"
+        if not test.is_stored:
+            then = "is stored once all runs of the other sizes have finished"
+        return [about(name, clause) for clause in (first, *notes, f"{subject} {then}")]
+    result, (error, trivial_error) = fmean(test.results), test.errors
+    made = "the stored forecast" if test.is_stored else "a forecast made after the fact"
+    part = f" in {len(test.results)} of {seeds} seeds" if len(test.results) < seeds else ""
+    first = (
+        f"with {amount} the {loss} is {result:{loss_format(result)}}{part}, so {made} of {value} "
+        f"was {off_by(error)}, while the trivial forecast, which repeats the loss with "
+        f"{sizes[-1]:,.0f}, was {off_by(trivial_error)}"
+    )
+    aim = "meets" if abs(error) <= AIM * abs(trivial_error) else "misses"
+    verdict = f"{subject} {aim} the aim of at most half of the trivial forecast's error"
+    if math.isfinite(high):
+        where = "inside" if low <= result <= high else "outside"
+        verdict += f", and the result is {where} its interval"
+    if not test.is_stored:
+        verdict = f"no forecast was stored before the runs with {amount}, so they are no real test"
+    return [about(name, clause) for clause in (first, verdict, *notes)]

@@ -69,6 +69,7 @@ CONFIG, FLOPS, RATE_OF = "config", "flops", "rate_of"
 learning rate that the sweep of another cell chose (null keeps that of the config)."""
 BASELINE = "baseline"
 Flops = Annotated[float, Range(1.0, 1e30)]
+Amount = Annotated[float, Range(1.0, 1e30)]
 Rate = Annotated[float, Range(0.0, 1.0, above=True)]
 
 
@@ -290,7 +291,7 @@ class Answer:
     targets: dict[str, Positive] = field(default_factory=dict)
     """Target loss for each scaling curve, for which the summary estimates the required size; by
     default 10% below the loss at the largest size."""
-    forecast: tuple[Positive, ...] = field(default=(), metadata={"omit_default": True})
+    forecast: tuple[Amount, ...] = field(default=(), metadata={"omit_default": True})
     """Amounts of data, in the unit of ``x``, for which each scaling curve's ``y`` is forecast. A
     forecast is stored in the study's folder, and is tested once a row of that size is added."""
 

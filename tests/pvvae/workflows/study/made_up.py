@@ -112,7 +112,7 @@ def scaling_question() -> Study:
 def scaling_outcomes(noise: float = 0.02) -> list[Outcome]:
     """One objective follows a law, the other stays where it is."""
     question = scaling_question()
-    random = np.random.default_rng(0)
+    random = np.random.default_rng(1)
     found = []
     for arm in question.arms:
         size = float(arm["clips"])

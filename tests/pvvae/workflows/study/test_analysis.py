@@ -47,14 +47,14 @@ def test_a_study_of_sizes_has_a_law_for_every_curve() -> None:
     }
     assert list(analysis.laws.differences) == [("without prediction", "with prediction")]
     assert [seen.steps for seen in analysis.laws.repetitions] == [(640.0, 640.0)] * 6
-    assert len(analysis.sentences) == 4
+    assert analysis.opening[0].startswith("The gain of with prediction over without prediction")
 
 
 def test_sizes_that_failed_leave_a_study_that_still_speaks() -> None:
     few = [outcome for outcome in scaling_outcomes() if float(outcome.arm["clips"]) < 200]
     analysis = analyse(scaling_question(), few)
     assert analysis.laws is not None and not analysis.laws.found
-    assert "at least 3 sizes" in analysis.sentences[0]
+    assert "a scaling law needs 3" in analysis.sentences[0]
 
 
 def test_no_law_is_fitted_to_what_rises() -> None:
@@ -62,7 +62,7 @@ def test_no_law_is_fitted_to_what_rises() -> None:
     question = replace(scaling_question(), measures={"gfvd": rising})
     analysis = analyse(question, scaling_outcomes())
     assert analysis.laws is not None and not analysis.laws.found
-    assert len(analysis.sentences) == 1
+    assert "A scaling law needs a loss, but a higher gFVD is better." in analysis.opening
 
 
 def test_backbones_are_compared_at_equal_cost() -> None:

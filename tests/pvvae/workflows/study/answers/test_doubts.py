@@ -104,7 +104,7 @@ def test_a_curve_that_its_step_0_explains_gets_no_law(start, has_law, tmp_path):
         for value in [one.values["gfvd"]]
     ]
     page = write_study_page(scaling_question(), found, tmp_path).read_text()
-    assert ("It falls as" in page) == has_law
+    assert ("following a power law" in page) == has_law
     assert ("cannot tell how with prediction scales" in page) != has_law
     assert ">step 0<" in (tmp_path / "plots/scaling-law.svg").read_text()
 

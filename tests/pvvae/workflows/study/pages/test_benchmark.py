@@ -81,7 +81,7 @@ def test_axes_show_large_fvds_without_exponents(tmp_path):
 def test_plots_have_legends_and_no_law_that_is_not_identified(tmp_path):
     page = write_study_page(STUDY, made_up(), tmp_path).read_text()
     assert "<h2>Leaderboard" in page
-    assert "It falls as" not in page
+    assert "following a power law" not in page
     assert [path.name for path in (tmp_path / "plots").glob("scaling-*")] == ["scaling-law.svg"]
     assert ">PV-VAE<" in (tmp_path / "plots/scaling-law.svg").read_text()
     curves = (tmp_path / "plots/curves-early-steps.svg").read_text()

@@ -8,5 +8,5 @@ def flat(*, noise: float = 0.02) -> list[Observation]:
     """Losses that size does not change."""
     return [
         Observation(size=run.size, seed=run.seed, loss=run.loss / law(run.size))
-        for run in runs(noise=noise)
+        for run in runs(noise=noise, number=1)
     ]

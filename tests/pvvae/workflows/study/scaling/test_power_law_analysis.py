@@ -36,11 +36,31 @@ def test_a_constant_is_better_where_nothing_scales() -> None:
     assert rivals.constant is not None and rivals.constant < 0
 
 
-def test_a_pure_power_law_is_better_without_a_floor() -> None:
+def test_a_pure_power_law_is_a_law_without_a_floor() -> None:
     found = measure_scaling(runs(noise=0.02, floor=0.0))
     assert found.rivals.no_floor is not None and found.rivals.no_floor < 0
     assert found.rivals.constant is not None and found.rivals.constant > 30
-    assert "no floor shows (E ≈ 0)" in measure_scaling(runs(floor=0.0)).degenerate
+    exact = measure_scaling(runs(floor=0.0))
+    assert exact.pure and exact.degenerate == ()
+    assert measure_scaling(runs(floor=0.0), allow_pure=False).degenerate == ("no floor shows",)
+
+
+@pytest.mark.parametrize("seeds", [1, 3])
+@pytest.mark.parametrize("exponent", [0.1, 0.6, 1.27, 2.5])
+def test_shallow_and_steep_laws_are_fitted_with_any_number_of_seeds(exponent, seeds) -> None:
+    found = measure_scaling(runs(exponent=exponent, seeds=seeds, sizes=SIZES[:5], noise=1e-5))
+    assert found.fall.is_clear and found.degenerate == ()
+    assert found.exponent == pytest.approx(exponent, rel=0.01)
+    assert (found.intervals is None) == (seeds == 1)
+
+
+def test_sizes_whose_seeds_scatter_more_count_less() -> None:
+    shifts = {0: 1.0, 1: 1.2, 2: 1.4}
+    observed = [
+        Observation(size=r.size, seed=r.seed, loss=r.loss * shifts[r.seed] ** (r.size == SIZES[0]))
+        for r in runs(noise=0.002)
+    ]
+    assert measure_scaling(observed).at(SIZES[-1]) == pytest.approx(law(SIZES[-1]), rel=0.003)
 
 
 def test_too_few_runs_to_tell_rivals_apart_are_not_told_apart() -> None:
@@ -51,28 +71,27 @@ def test_too_few_runs_to_tell_rivals_apart_are_not_told_apart() -> None:
 @pytest.mark.parametrize(
     ("observed", "reason"),
     [
-        (runs(sizes=SIZES[:4]), "4 sizes, fewer than 5"),
         (
             [Observation(size=r.size, seed=r.seed, loss=2 / r.loss) for r in runs()],
-            "the loss does not fall (A = 0)",
+            "the fitted curve is flat",
         ),
-        (runs(exponent=3.0), "β = 1.2 lies at the edge of what was looked at"),
+        (runs(exponent=6.0, noise=0.01), "the loss falls in a single step"),
         (
             [
                 Observation(size=r.size, seed=r.seed, loss=r.loss * (1.2 if r.size == 512 else 1))
                 for r in runs(noise=0.01)
             ],
-            "the loss rises from 256 to 512",
+            "the closest one misses the size 512 by",
         ),
     ],
 )
 def test_degenerate_fits_are_called_degenerate(observed: list[Observation], reason: str) -> None:
-    assert reason in measure_scaling(observed).degenerate
+    assert measure_scaling(observed).degenerate[0].startswith(reason)
 
 
 def test_an_exponent_that_the_runs_do_not_determine_is_called_degenerate() -> None:
-    found = measure_scaling(runs(noise=0.02, sizes=(64.0, 80.0, 96.0, 112.0, 128.0)))
-    assert "the interval of β reaches the edge of what was looked at" in found.degenerate
+    found = measure_scaling(runs(noise=0.05, sizes=(64.0, 80.0, 96.0, 112.0, 128.0)))
+    assert found.degenerate == ("the runs do not determine its exponent",)
 
 
 def test_the_difference_of_two_exponents_covers_the_true_one() -> None:

@@ -76,7 +76,8 @@ def _laws() -> Iterator[tuple[str, str]]:
     cases = {
         "a law": runs(noise=0.002),
         "no scaling": flat(),
-        "a degenerate fit": runs(noise=0.02, sizes=SIZES[:4]),
+        "a degenerate fit": runs(noise=0.01, exponent=6.0),
+        "three sizes": runs(noise=0.002, sizes=SIZES[::2]),
         "too few runs": runs(sizes=SIZES[:3], seeds=1),
     }
     for case, observed in cases.items():

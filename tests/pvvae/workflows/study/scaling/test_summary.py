@@ -50,20 +50,20 @@ def test_the_size_for_a_target_inverts_the_law(law, target, size):
     needed = analysis.laws.found["A"].needed
     assert needed.size == pytest.approx(size, rel=0.05)
     assert needed.interval[0] <= needed.size <= needed.interval[1] < 2 * size
-    stated, need, forecast = analysis.opening
-    assert "β = 0." in stated and "needs about" in need and "at 512 source videos" in forecast
+    stated, need, _ = analysis.opening
+    assert "an exponent of 0." in stated and "needs about" in need
 
 
 @pytest.mark.parametrize(
     ("law", "words"),
     [
-        (lambda d: 2 + 8 * d**-0.5, "would lower gFVD by 4.4% [4."),
+        (lambda d: 2 + 8 * d**-0.5, "would lower the gFVD by 4.3% (90% interval: 4.1% to 4.5%)"),
         pytest.param(lambda d: 2.0, "by less than 1%", marks=pytest.mark.matrix),
-        pytest.param(lambda d: d**0.1, "cannot be judged", marks=pytest.mark.matrix),
+        pytest.param(lambda d: d**0.1, "cannot say what twice", marks=pytest.mark.matrix),
     ],
 )
 def test_the_summary_says_what_twice_the_videos_would_gain(law, words):
-    forecast, measured, *_ = answered({"A": law}, doubling=True).opening
+    _, forecast, measured = answered({"A": law}, doubling=True).opening
     assert "(1,024 instead of 512)" in forecast and words in forecast
     assert measured.startswith("Going from 256 to 512 source videos")
 
@@ -72,14 +72,14 @@ def test_a_smallest_size_far_above_the_law_is_left_out_and_named():
     analysis = answered({"A": lambda d: (2 + 8 * d**-0.5) * (5 if d == 8 else 1)})
     law = analysis.laws.found["A"]
     assert (law.smallest, law.exponent) == (16, pytest.approx(0.5, abs=0.02))
-    assert abs(law.forecast.error) < 0.01 < abs(law.of_all_sizes.error)
-    assert "D ≥ 16" in analysis.opening[0] and "that the law leaves out" in analysis.opening[2]
+    assert abs(law.forecast.error) < 0.01 and law.sizes[0] == 8
+    assert "a power law from 16 on" in analysis.opening[0]
 
 
 def test_a_target_below_the_floor_is_out_of_reach():
     analysis = answered({"A": lambda d: 2 + 8 * d**-0.5}, targets={"A": 1.5})
     assert analysis.laws.found["A"].needed.size == math.inf
-    assert "more data alone will not reach it" in analysis.opening[1]
+    assert "More data alone will not bring the gFVD to 1.5" in analysis.opening[1]
 
 
 def test_a_target_of_a_missing_curve_is_refused():
@@ -87,16 +87,17 @@ def test_a_target_of_a_missing_curve_is_refused():
         answered({"A": lambda d: 1 / d}, targets={"B": 1.0})
 
 
-def test_every_curve_has_a_line_among_at_most_five():
+def test_every_curve_has_a_line_in_the_opening():
     laws = {
         "A": lambda d: 2 + 8 * d**-0.5,
         "B": lambda d: 1 + d**-0.5,
         "C": lambda d: max(64 / d, 1),
     }
-    opening = answered(laws, at_limit=True).opening
-    assert [line[0] for line in opening] == list("AAABC")
-    assert opening[-1].startswith("C: saturated; from 64 source videos on")
-    assert "3 of 21 runs hit the step limit" in opening[-1]
+    analysis = answered(laws, at_limit=True)
+    assert [line[:6] for line in analysis.opening] == ["For A,", "For B,", "For C,"]
+    details = " ".join(analysis.details)
+    assert "For C, the gFVD is saturated from 64 source videos on" in details
+    assert "9 of the 63 runs reached the step limit" in details
 
 
 def test_a_page_opens_with_five_claims_and_one_plot_and_keeps_the_rest(tmp_path):
