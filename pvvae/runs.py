@@ -57,14 +57,20 @@ def load_metrics(folder: str | Path) -> "DataFrame":
     return _frame(row for run in runs_below(top) for row in _lines(run, top))
 
 
-def fit_scaling_law(table: Any, *, size: str, data: str, loss: str) -> "JointLaw":
+def fit_scaling_law(
+    table: Any, *, size: str | None = None, data: str, loss: str, run: str | None = None
+) -> "JointLaw":
     """Fit loss = floor + a size^-alpha + b data^-beta to runs, which may be from anywhere.
 
     Args:
-        table: a data frame of polars or pandas, or a dict of columns, with a row for each run.
-        size: name of the column of model sizes, such as parameters.
+        table: a data frame of polars or pandas, or a dict of columns, with a row for each run, or
+            for each validation of a run.
+        size: name of the column of model sizes, such as parameters. Without it, or with a single
+            size, the law is loss = floor + b data^-beta.
         data: name of the column of amounts of data, such as videos or tokens.
         loss: name of the column of held-out losses.
+        run: name of the column that says which rows share a run; by default ``run``, if the table
+            has it. Such rows are not independent, so the intervals count them once.
 
     Returns:
         The law, with ``alpha``, ``beta``, ``floor``, their 90% ``intervals``, whether it is
@@ -78,45 +84,66 @@ def fit_scaling_law(table: Any, *, size: str, data: str, loss: str) -> "JointLaw
 
     from pvvae.workflows.study.scaling.joint_law import PARAMETERS, fit_joint_law
 
-    names = {"size": size, "data": data, "loss": loss}
-    columns = {key: _positive(table, name, key=key) for key, name in names.items()}
+    names = {"data": data, "loss": loss} | ({} if size is None else {"size": size})
+    columns: dict[str, list[Any]] = {
+        key: _positive(table, names[key], key=key)
+        for key in ("size", "data", "loss")
+        if key in names
+    }
+    if run is not None or "run" in _column_names(table):
+        names["run"] = run or "run"
+        columns["run"] = list(map(str, _column_of(table, names["run"], key="run")))
     if len({len(values) for values in columns.values()}) > 1:
         lengths = ", ".join(f"{names[key]!r} has {len(values)}" for key, values in columns.items())
         raise ConfigError(f"table: its columns must be equally long, but {lengths}")
-    for key in ("size", "data"):
+    amounts, losses = columns["data"], columns["loss"]
+    sizes = columns.get("size", [1.0] * len(losses))
+    varying = ("size", "data") if len(set(sizes)) > 1 else ("data",)
+    for key in varying:
         if (count := len(set(columns[key]))) < 3:
+            single = ", or fit each size alone" if key == "size" else ""
             raise ConfigError(
                 f"{key}: an exponent needs three different values of {names[key]!r}, and there "
-                f"are {count}; add runs"
+                f"are {count}; add runs{single}"
             )
-    if (count := len(set(zip(columns["size"], columns["data"], strict=True)))) <= PARAMETERS:
+    if "size" in varying and (count := len(set(zip(sizes, amounts, strict=True)))) <= PARAMETERS:
         raise ConfigError(
             f"table: a law needs {PARAMETERS + 1} different pairs of size and data, and there are "
             f"{count}; add runs"
         )
-    law = fit_joint_law(*map(np.array, columns.values()))
+    law = fit_joint_law(np.array(sizes), np.array(amounts), np.array(losses), columns.get("run"))
     for row in law.diverged:
-        n, d, value = (values[row] for values in columns.values())
+        place = ", ".join(f"{names[key]} {columns[key][row]:g}" for key in varying)
+        expected = law.predict(sizes[row], amounts[row])
         warnings.warn(
-            f"row {row} ({size} {n:g}, {data} {d:g}) is left out as diverged: its {loss} is "
-            f"{value:.4g}, where the other runs give {law.predict(n, d):.4g}; check that run",
+            f"row {row} ({place}) is left out as diverged: its {loss} is {losses[row]:.4g}, where "
+            f"the other runs give {expected:.4g}; check that run",
             stacklevel=2,
         )
     return law
 
 
-def _positive(table: Any, name: str, *, key: str) -> list[float]:
-    """Read a table's column as positive floats, also from strings, as in a CSV file."""
+def _column_names(table: Any) -> list[Any]:
     if not (isinstance(table, Mapping) or hasattr(table, "columns")):
         raise ConfigError(
             f"table: must be a data frame or a dict of columns, got a {type(table).__name__}"
         )
-    known = list(table if isinstance(table, Mapping) else table.columns)
-    if name not in known:
+    return list(table if isinstance(table, Mapping) else table.columns)
+
+
+def _column_of(table: Any, name: str, *, key: str) -> Iterable[Any]:
+    """The column ``name`` of a user's table; an error names the argument ``key``."""
+    if name not in (known := _column_names(table)):
         near = difflib.get_close_matches(str(name), list(map(str, known)), n=3, cutoff=0.0)
         raise ConfigError(f"{key}: the table has no column {name!r}; the nearest are {near}")
+    column: Iterable[Any] = table[name]
+    return column
+
+
+def _positive(table: Any, name: str, *, key: str) -> list[float]:
+    """Read a table's column as positive floats, also from strings, as in a CSV file."""
     numbers = []
-    for row, value in enumerate(table[name]):
+    for row, value in enumerate(_column_of(table, name, key=key)):
         try:
             numbers.append(float(value))
         except (TypeError, ValueError):

@@ -12,7 +12,7 @@ parameters and steps open.
 """
 
 import math
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Hashable, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from itertools import compress
 from typing import Any
@@ -44,15 +44,17 @@ class JointLaw:
     b: float
     beta: float
     intervals: Mapping[str, tuple[float, float]]
-    """90% intervals of ``floor``, ``alpha`` and ``beta``, for independent runs; infinite where the
-    runs do not determine them."""
+    """90% intervals of ``floor``, ``alpha`` and ``beta``; infinite where the runs do not determine
+    them. With a single model size, ``a`` and ``alpha`` are 0, and the floor includes that term."""
     diverged: tuple[int, ...] = ()
     """Rows, counted from 0, whose loss is so far above the law that they were left out."""
+    exponents: tuple[str, ...] = ("alpha", "beta")
+    """The exponents that were fitted."""
 
     @property
     def identified(self) -> bool:
-        """Whether the runs show that the loss falls with each of size and data."""
-        return all(self.intervals[name][0] > 0 for name in ("alpha", "beta"))
+        """Whether the runs show that the loss falls with data, and with size if that varies."""
+        return all(self.intervals[name][0] > 0 for name in self.exponents)
 
     def predict(self, size: ArrayLike, data: ArrayLike) -> Any:
         """The loss for numbers, or for arrays that broadcast."""
@@ -61,38 +63,73 @@ class JointLaw:
         return float(loss) if loss.ndim == 0 else loss
 
 
-def fit_joint_law(sizes: Floats, amounts: Floats, losses: Floats) -> JointLaw:
-    """Fit the law to more than ``PARAMETERS`` runs; all values must be positive."""
+def fit_joint_law(
+    sizes: Floats, amounts: Floats, losses: Floats, runs: Sequence[Hashable] | None = None
+) -> JointLaw:
+    """Fit the law to more rows than it has parameters; all values must be positive.
+
+    With a single size, the law has no term for the size. ``runs`` names the run of each row, if
+    rows can share one; otherwise all rows are taken to be independent.
+    """
     # In units of their geometric means, all parameters are near 1.
     logs = np.log([sizes, amounts, losses])
     units = logs.mean(axis=1)
     n, d, target = logs - units[:, None]
-    powers = np.zeros((len(n), 3, 2))
-    powers[:, 1, 0], powers[:, 2, 1] = -n, -d
+    axes = {"alpha": n, "beta": d} if np.ptp(sizes) else {"beta": d}
+    powers = np.zeros((len(n), 1 + len(axes), len(axes)))
+    for term, axis in enumerate(axes.values()):
+        powers[:, 1 + term, term] = -axis
     problem = PowerSum(logs=powers, losses=np.exp(target), penalty="huber", knee=HUBER)
-    p, kept = problem.fit([JOINT_GRID, JOINT_GRID])
-    reach, unit = _reach(problem.jacobian(p)[kept], problem.residuals(p)[kept]), math.exp(units[2])
-    named = {"floor": (0, unit), "alpha": (3, 1.0), "beta": (4, 1.0)}
+    values, kept = problem.fit([JOINT_GRID] * len(axes))
+    reach = _reach(problem.jacobian(values)[kept], problem.residuals(values)[kept])
+    if runs is not None and len(set(runs)) < len(runs):
+        reach = np.maximum(reach, _reach_over_runs(problem.of(kept), values, compress(runs, kept)))
+    names = ("floor", *("a", "b")[-len(axes) :], *axes)
+    fitted = {"a": 0.0, "alpha": 0.0} | dict(zip(names, values.tolist(), strict=True))
+    half = {"alpha": math.inf} | dict(zip(names, reach.tolist(), strict=True))
+    unit = math.exp(units[2])
     return JointLaw(
-        floor=float(unit * p[0]),
-        a=float(unit * p[1] * math.exp(p[3] * units[0])),
-        alpha=float(p[3]),
-        b=float(unit * p[2] * math.exp(p[4] * units[1])),
-        beta=float(p[4]),
+        floor=unit * fitted["floor"],
+        a=unit * fitted["a"] * math.exp(fitted["alpha"] * units[0]),
+        alpha=fitted["alpha"],
+        b=unit * fitted["b"] * math.exp(fitted["beta"] * units[1]),
+        beta=fitted["beta"],
         intervals={
-            name: (float(scale * max(p[i] - reach[i], 0)), float(scale * (p[i] + reach[i])))
-            for name, (i, scale) in named.items()
+            name: (scale * max(fitted[name] - half[name], 0), scale * (fitted[name] + half[name]))
+            for name, scale in {"floor": unit, "alpha": 1.0, "beta": 1.0}.items()
         },
         diverged=tuple(np.flatnonzero(~kept).tolist()),
+        exponents=tuple(axes),
     )
+
+
+def _reach_over_runs(problem: PowerSum, values: Floats, runs: Iterable[Hashable]) -> Floats:
+    """Half-widths of the intervals, from a jackknife that leaves out whole runs.
+
+    They are infinite if the law is not determined without one of the runs.
+    """
+    numbers: dict[Hashable, int] = {}
+    which = np.array([numbers.setdefault(run, len(numbers)) for run in runs])
+    rests = [problem.of(which != number) for number in numbers.values()]
+    if not all(_is_determined(rest.jacobian(values)) for rest in rests):
+        return np.full(len(values), np.inf)
+    found = [rest.refined(values)[1] for rest in rests]
+    freedom = len(found) - 1
+    reach: Floats = stdtrit(freedom, (1 + LEVEL) / 2) * np.sqrt(freedom * np.var(found, axis=0))
+    return reach
+
+
+def _is_determined(jacobian: Floats) -> bool:
+    rows, columns = jacobian.shape
+    return rows >= columns and bool(np.linalg.cond(jacobian) < 1 / WEAKEST)
 
 
 def _reach(jacobian: Floats, residuals: Floats) -> Floats:
     """Half-widths of the intervals, from the asymptotic variance of Huber's estimate."""
+    freedom = len(residuals) - jacobian.shape[1]
+    if freedom < 1 or not _is_determined(jacobian):
+        return np.full(jacobian.shape[1], np.inf)
     _, singular, directions = np.linalg.svd(jacobian, full_matrices=False)
-    if singular[-1] < WEAKEST * singular[0]:
-        return np.full(PARAMETERS, np.inf)
-    freedom = len(residuals) - PARAMETERS
     deviation = max(math.sqrt(residuals @ residuals / freedom), 1e-12)
     # E[psi^2] / E[psi']^2 under normal noise: 1 for least squares, pi / 2 for absolute errors.
     k = HUBER / deviation

@@ -19,7 +19,7 @@ from scipy.special import fdtrc
 from pvvae import formats
 from pvvae.config.reading import expected_form, read_object
 from pvvae.files import write_json
-from pvvae.workflows.study.outcomes import Outcome, plain_name
+from pvvae.workflows.study.outcomes import Outcome, plain_name, size_of
 from pvvae.workflows.study.scaling.joint_law import (
     EXPONENTS,
     SCALES,
@@ -29,6 +29,8 @@ from pvvae.workflows.study.scaling.joint_law import (
     TrainingLaw,
     fit_training_law,
 )
+from pvvae.workflows.study.scaling.power_law import different_sizes, has_enough_sizes, most_drawn
+from pvvae.workflows.study.scaling.power_law_analysis import LARGE_FALL
 from pvvae.workflows.study.spec.entries import fractions
 from pvvae.workflows.study.spec.law_study import (
     ALL_VIDEOS,
@@ -64,7 +66,7 @@ class LawRun:
 
     @property
     def videos(self) -> float:
-        """Distinct training videos."""
+        """The distinct videos that it was given."""
         return self.chosen.data["videos"]
 
     @property
@@ -85,7 +87,7 @@ class LawRun:
         return LawPoint(
             parameters=self.size.parameters,
             tokens=outcome.data["tokens"],
-            videos=outcome.data["videos"],
+            videos=size_of(outcome, "videos") or outcome.data["videos"],
             seed=outcome.seed,
             loss=outcome.values[LOSS],
             steps=int(outcome.arm[STEPS]),
@@ -264,14 +266,16 @@ def make_forecast(
         design.withheld_length * fmean(run.lengths[i].data["tokens"] for run in runs)
         for i in range(len(lengths))
     ]
-    losses = dict(zip(lengths, fitted.law.loss(parameters, tokens, videos), strict=True))
+    # A run sees no more videos than it draws clips.
+    seen = [min(videos, design.withheld_length * most_drawn(one)) for one in runs[0].lengths]
+    losses = dict(zip(lengths, fitted.law.loss(parameters, tokens, seen), strict=True))
     noise = fitted.error / math.sqrt(len({point.seed for point in fitted.points}))
     return Forecast(
         model=design.withheld,
         parameters=parameters,
         videos=videos,
         steps=min(losses, key=losses.__getitem__),
-        loss=fitted.positive(lambda law: law.loss(parameters, tokens, videos).min(), noise=noise),
+        loss=fitted.positive(lambda law: law.loss(parameters, tokens, seen).min(), noise=noise),
         by_steps={str(steps): float(loss) for steps, loss in losses.items()},
         law=dict(zip((*SCALES, *EXPONENTS), fitted.law.values, strict=True)),
         identified=identified,
@@ -494,8 +498,15 @@ class LawAnalysis:
 
     @property
     def flat(self) -> list[str]:
-        """Those of ``AXES`` with which the loss is not shown to fall."""
-        return [axis for axis, fall in self.falls.items() if not fall.low > SMALLEST_FALL]
+        """Those of ``AXES`` with which neither the law nor every seed's loss clearly falls."""
+        measured = measured_falls(self.sound)
+        return [axis for axis in self._unshown if not min(measured[axis], default=0) >= LARGE_FALL]
+
+    @property
+    def _unshown(self) -> list[str]:
+        """The axes along which the law's own fall is not clear; one seed gives only its value."""
+        least = {a: f.low if math.isfinite(f.low) else f.value for a, f in self.falls.items()}
+        return [axis for axis, fall in least.items() if not fall > SMALLEST_FALL]
 
     @property
     def loose(self) -> list[str]:
@@ -504,7 +515,9 @@ class LawAnalysis:
         return [
             axis
             for axis, name in AXES.items()
-            if not self.values[name].low > 0 or counts[axis] < min(FEWEST.values())
+            if not self.values[name].low > 0
+            or counts[axis] < min(FEWEST.values())
+            or axis in self._unshown
         ]
 
     @property
@@ -513,8 +526,19 @@ class LawAnalysis:
         return {
             "parameters": len({run.size for run in self.runs}),
             "steps": max((len(run.fitted) for run in self.runs), default=0),
-            "videos": len({run.videos for run in self.runs}),
+            "videos": len(self.seen_videos),
         }
+
+    @property
+    def seen_videos(self) -> list[float]:
+        """The different numbers of videos that the runs have seen at their greatest length."""
+        return different_sizes(run.point(run.lengths[-1]).videos for run in self.runs)
+
+    @property
+    def is_cut_short(self) -> bool:
+        """Whether the runs ended so early that they saw too few different numbers of videos."""
+        given = different_sizes(run.videos for run in self.runs)
+        return len(self.seen_videos) < len(given) and not has_enough_sizes(self.seen_videos)
 
     @property
     def identified(self) -> bool:
@@ -545,7 +569,7 @@ def analyse_law(study: LawStudy, design: LawDesign, outcomes: Sequence[Outcome])
         values={},
         falls={},
     )
-    if min(found.counts.values()) < 2:
+    if min(found.counts.values()) < 2 or found.is_cut_short:
         return found
     fitted = fit_training_law([run.point(one) for run in runs for one in run.fitted])
     found = replace(

@@ -26,6 +26,12 @@ as mistuned. Ours: it is two steps of the default grid."""
 
 def law_sentences(law: LawAnalysis) -> list[str]:
     """Describe a law's fit, advice and forecast in sentences, the most important first."""
+    if law.is_cut_short:
+        seen = listed([f"{videos:,.0f}" for videos in law.seen_videos])
+        return [
+            f"There is no law, because the runs ended after seeing only {seen} videos; train for "
+            "more steps, or choose smaller shares of the videos."
+        ]
     if law.fitted is None:
         return [
             f"No law yet: {len(law.runs)} of {law.planned} runs have all their lengths, and a fit "

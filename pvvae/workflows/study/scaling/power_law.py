@@ -263,13 +263,17 @@ def seen_size(cell: Condition, x: str) -> float | None:
 
 def most_seen(cells: Sequence[Condition], x: str) -> float:
     """The most of ``x`` that a run could see, if all runs take the same steps; else infinite."""
-    runs = [outcome.data for cell in cells for outcome in cell.sound]
-    is_known = all({"steps", "epochs", "unique_samples"} <= run.keys() for run in runs)
-    if x not in ("videos", "unique_samples") or not is_known:
+    runs = [outcome for cell in cells for outcome in cell.sound]
+    if x not in ("videos", "unique_samples") or len({run.data.get("steps") for run in runs}) != 1:
         return math.inf
-    if len({run["steps"] for run in runs}) != 1:
+    return max(map(most_drawn, runs))
+
+
+def most_drawn(outcome: Outcome) -> float:
+    """The number of clips that a run drew in all its steps; infinite if it is not recorded."""
+    if not {"epochs", "unique_samples"} <= outcome.data.keys():
         return math.inf
-    return float(max(round(run["unique_samples"] * max(run["epochs"], 1.0)) for run in runs))
+    return float(round(outcome.data["unique_samples"] * max(outcome.data["epochs"], 1.0)))
 
 
 def grouped(cells: Sequence[Condition], answer: Answer) -> Mapping[str, tuple[Observation, ...]]:

@@ -61,6 +61,49 @@ def test_nine_of_ten_intervals_hold_the_truth():
         assert 0.85 <= held <= 0.95, name
 
 
+@pytest.mark.parametrize("exponent", [0.35, 1.27, 2.5])
+@pytest.mark.parametrize("size", ["parameters", None])
+def test_a_single_model_size_gives_a_law_over_the_data(size, exponent):
+    videos = np.array([32, 64, 128, 512, 2048])
+    table = {"parameters": [1e5] * 5, "videos": videos, "flow": 0.6 + (videos / 32) ** -exponent}
+    found = fit_scaling_law(table, **NAMES | {"size": size})
+    assert (found.floor, found.beta, found.a) == pytest.approx((0.6, exponent, 0), abs=1e-3)
+    assert found.identified and found.intervals["alpha"] == (0, math.inf)
+    assert found.predict(1e5, 1e4) == pytest.approx(0.6 + (1e4 / 32) ** -exponent, rel=1e-3)
+    three = fit_scaling_law({name: column[:3] for name, column in table.items()}, **NAMES)
+    assert three.beta == pytest.approx(exponent, abs=0.01) and not three.identified
+
+
+def logged_curves(seed, runs=5):
+    """Runs of twenty validations each. Runs differ by 1.5%, and their validations by 0.3%."""
+    random, run = np.random.default_rng(seed), np.repeat(np.arange(runs), 20)
+    size, data = np.geomspace(1e4, 1e6, runs)[run], np.tile(np.linspace(24, 480, 20), runs)
+    noise = 0.015 * random.normal(size=runs)[run] + 0.003 * random.normal(size=len(run))
+    return {"run": run, "parameters": size, "videos": data, "flow": law(size, data) * np.exp(noise)}
+
+
+def test_rows_that_share_a_run_count_once():
+    table = logged_curves(0)
+    renamed = {"name" if key == "run" else key: column for key, column in table.items()}
+    shared, independent = (fit_scaling_law(one, **NAMES).intervals for one in (table, renamed))
+    assert fit_scaling_law(renamed, **NAMES, run="name").intervals == shared
+    assert np.ptp(shared["alpha"]) > 3 * np.ptp(independent["alpha"])
+    assert not fit_scaling_law(logged_curves(0, runs=3), **NAMES).identified
+    assert fit_scaling_law(logged_curves(0, runs=1), **NAMES).intervals["beta"][1] == math.inf
+    with pytest.raises(ConfigError, match=r"^run: the table has no column 'job'"):
+        fit_scaling_law(table, **NAMES, run="job")
+
+
+@pytest.mark.matrix
+def test_intervals_of_logged_curves_hold_the_truth():
+    laws = [fit_scaling_law(logged_curves(seed), **NAMES) for seed in range(100)]
+    held = {
+        name: np.mean([law.intervals[name][0] <= truth <= law.intervals[name][1] for law in laws])
+        for name, truth in TRUTH.items()
+    }
+    assert min(held.values()) >= 0.85, held
+
+
 def test_runs_that_cannot_separate_size_from_data_identify_no_law():
     size = np.geomspace(1e5, 1e7, 8)
     noise = np.exp(0.005 * np.random.default_rng(0).standard_normal(8))
