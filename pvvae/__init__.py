@@ -20,6 +20,6 @@ import sys
 
 from pvvae.packages import ClashGuard
 
-__version__ = "0.8.0"
+__version__ = "0.9.0"
 
 sys.meta_path.insert(0, ClashGuard())
