@@ -41,6 +41,7 @@ sizes:                           # as in optimizers.yaml
     vae: {objective.weight_lpips: 1.0, objective.lpips_frames: 2}
   mini_muon: {vae: {optimizer.lr: auto}}
 with_size: {mini: {variables: {camera_motion: 1.0}}}
+with_balls: {variables: {camera_motion: 0}}
 factors:
   backbone:
     Transformer:

@@ -21,4 +21,5 @@ with_variables:                # the size's buckets at these lengths, with about
   factors:
     frames:
       9: {vae: {data.buckets: null, clip_frames: 9}}
+      17: {vae: {clip_frames: 17}}
       33: {vae: {data.buckets: null, clip_frames: 33}}

@@ -5,7 +5,7 @@ title: "Dropping by batch or by clip"
 folder: runs/studies/drop
 factors:
   drop:
-    batch: {}
+    batch: {vae: {objective.drop: batch}}
     sample: {vae: {objective.drop: sample}}
 seeds: [0, 1, 2]
 measures:

@@ -1,6 +1,7 @@
 # Figure 5b: data scaling with and without prediction. Ours: seven nested subsets, steps the same for all; the paper names neither.
 # Run: pvvae study configs/studies/figure5b.yaml
-# It plans 185 runs. To learn what more of your own videos would gain, use data_size.yaml.
+# It plans 185 runs. "subsets=[32, 512, all]" chooses other sizes. Latte always learns from all videos.
+# To learn what more of your own videos would gain, use data_size.yaml.
 extends: base.yaml
 title: "Figure 5b: data scaling"
 folder: runs/studies/figure5b
@@ -30,6 +31,7 @@ claims:
   - {subject: prediction, measure: gfvd, arm: {objective: Prediction}, against: {objective: Reconstruction}, over: data}
   - {subject: prediction with all data, measure: gfvd, arm: {objective: Prediction, data: "1"}, against: {objective: Reconstruction, data: "1"}}
 with_variables:                # subsets of whole videos, from which every stage of the VAE learns; one that would be empty is left out
+  variables: {subsets: null, forecast: null}
   stages:
     subset:
       command: "pvvae data subset {clips} --fraction {fraction} --videos --seed 0 --out {run}"
@@ -37,3 +39,6 @@ with_variables:                # subsets of whole videos, from which every stage
     images: {set: {data.train: $subset}}
     decoder: {set: {data.train: $subset}}
   answer: {x: videos}
+  measures:                    # for Figure 5a; only balls have a position
+    predicted: {stage: rebuilt, value: predicted_mse, optional: true}
+    position: {stage: rebuilt, value: position_error, optional: true}

@@ -98,3 +98,38 @@ claims:
   - {subject: Muon for Latte, measure: gfvd, arm: Muon for Latte too, against: Muon}
   - {subject: recoding the latents, measure: motion, arm: Recoded control, against: Muon, expected: worse}
   - {subject: Recoding the latents, measure: gfvd, arm: Recoded control, against: Muon}
+with_balls:                      # Latte generates from noise and gets the exact scores, since optical flow misses the motion of balls
+  variables: {camera_motion: 0}
+  added:
+    note: >-
+      The clips are synthetic bouncing balls. Each VAE trains with the paper's objective from random weights, in one stage. Each optimizer gets the
+      best rate of its own sweep. One Latte recipe, with AdamW, then learns to generate clips from noise; the third row trains it with Muon instead.
+      The positive control has Muon's latents, recoded losslessly but nonlinearly. No decoder is fine-tuned.
+    stages:
+      vae: {set: {data.held_out: "{held_out}"}}
+      latents: {set: {crops: null, known: null}}
+      latte: {set: {history: 0.0, history_groups: null, early: {known: null, fvd: false, real: null}, early.real: "{held_out}"}}
+    sizes:
+      mini_balls: {latte: {early.num: 1024}}
+    factors:
+      optimizer:
+        Recoded control: {latte: {recoding: 0.5}}   # at 2.0, Latte draws no ball
+    measures:
+      path: {stage: latte, of: held_out, value: path_error}
+      floor: {stage: latte, of: held_out, value: reconstruction_path_error, label: path error of reconstructions}
+      speed: {stage: latte, of: held_out, value: ball_speed, label: speed of the ball, better: higher}
+      position: {stage: vae, of: held_out, value: position_error}
+      motion: null
+      ceiling: null
+      gfvd: null
+      frozen: null
+      early_motion: null
+      early_gfvd: null
+    claims:
+      - {subject: Muon, measure: psnr, arm: Muon}
+      - {subject: Muon in a quarter of the steps, measure: psnr, arm: Muon, against: AdamW four times as long}
+      - {subject: Muon in half the steps, measure: psnr, arm: Muon, against: AdamW twice as long}
+      - {subject: A VAE trained with Muon, measure: path, arm: Muon}
+      - {subject: A VAE trained with Muon in a quarter of the steps, measure: path, arm: Muon, against: AdamW four times as long}
+      - {subject: Muon for Latte, measure: path, arm: Muon for Latte too, against: Muon}
+      - {subject: Recoding the latents, measure: path, arm: Recoded control, against: Muon, expected: worse}

@@ -69,6 +69,7 @@ sizes:
     vae: {backbone.encoder_channels: [16, 16, 32, 64, 64], backbone.decoder_channels: [16, 16, 32, 64, 64]}
   mini:
     clips: {camera_motion: 1.0}  # as in its training clips
+  mini_balls: {clips: {camera_motion: 0}}
   mini_muon: {vae: {optimizer.lr: auto}, tokenizer: {optimizer.lr: auto}, latte: {optimizer.lr: auto}}
 laws:
   VAE: {stage: vae, widths: [1/4, 2/5, 5/8], videos: [1/243, 1/81, 1/27, 1/9, 1/3]}

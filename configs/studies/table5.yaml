@@ -13,7 +13,7 @@ factors:
   ratio:
     50%: {vae: {objective.max_drop_ratio: 0.5}}
     75%: {vae: {objective.max_drop_ratio: 0.75}}
-    100%: {}
+    100%: {vae: {objective.max_drop_ratio: 1.0}}
 seeds: [0, 1, 2]
 measures:
   gfvd: {stage: generated, value: fvd}

@@ -11,7 +11,7 @@ paper:
 factors:
   pad:
     Gaussian: {vae: {pad: gaussian}, decoder: {pad: gaussian}}
-    Learnable: {}
+    Learnable: {vae: {pad: learnable}, decoder: {pad: learnable}}
 seeds: [0, 1, 2]
 measures:
   gfvd: {stage: generated, value: fvd}

@@ -10,7 +10,7 @@ from typing import Any
 
 from launchers.jobs.command import Command, ConsoleCommand, StageCommand, typed
 from launchers.pipelines.annotations import skipping_unreadable, take_skip_unreadable
-from launchers.studies.origins import StatedSets
+from launchers.studies.origins import StatedSets, runs_kept
 from launchers.studies.resolver import (
     ADAMW,
     BUDGETS,
@@ -247,7 +247,7 @@ def read(
         ConfigError: for anything wrong with the file or with the configs that it names.
     """
     resolve = partial(_with_or_without_added, path, overrides, seeds=seeds, only=only)
-    asked, lacks = as_begun(resolve, _began_formerly)
+    asked, lacks = as_begun(resolve, _began_formerly, kept=partial(runs_kept, resolve))
     return replace(asked, notes=(*asked.notes, f"{asked.folder}: {lacks}")) if lacks else asked
 
 
@@ -264,7 +264,7 @@ def _with_or_without_added(
     only: str | Sequence[str] | None,
 ) -> StudyRequest:
     asked = _read(path, overrides, seeds=seeds, only=only)
-    if not (asked.study.added and asked.folder.exists()):
+    if not (asked.study.added and _has_other_runs(asked)):
         return asked
     with suppress(ConfigError):  # a claim may need an added measure
         before = _read(path, [*overrides, "added=null"], seeds=seeds, only=only)
@@ -275,6 +275,13 @@ def _with_or_without_added(
             )
             return replace(before, notes=(*before.notes, note))
     return asked
+
+
+def _has_other_runs(asked: StudyRequest) -> bool:
+    """Whether the study's folder has a run, or the outcome of one, that is not in this design."""
+    used = {Path(run).name for one in read_outcomes(asked.folder) for run in one.runs.values()}
+    begun = {path.name for path in (asked.folder / RUNS).glob("[!.]*/[!.]*")}
+    return bool((used | begun) - {task.folder.name for task in asked.whole.tasks.values()})
 
 
 def _has_own_runs(design: StudyRequest, other: StudyRequest) -> bool:
@@ -313,9 +320,8 @@ def _read(
             partly = list(stated.notes())
         study = with_sweep_stages(study)
         resolver = Resolver(study)
-        sets_of = CellSets(
-            study, resolver, stated if recipe and not stated.study.laws else study.sets
-        )
+        has_own_sets = recipe and not stated.study.laws
+        sets_of = CellSets(study, resolver, stated if has_own_sets else stated.of(study))
         whole = expand(
             study,
             _with_earlier(study, chosen),

@@ -1,6 +1,7 @@
 """The rows of a study that train on subsets of the videos, and the variables that choose them."""
 
 import math
+import re
 from collections.abc import Mapping
 from contextlib import suppress
 from dataclasses import replace
@@ -18,10 +19,10 @@ from pvvae.data.shards.index import ShardIndex
 from pvvae.data.shards.subset import parse_fraction
 from pvvae.errors import ConfigError, quoted
 from pvvae.workflows.study.scaling.power_law_analysis import FEWEST
-from pvvae.workflows.study.spec.entries import ClaimEntry, Sets
-from pvvae.workflows.study.spec.study import Study
+from pvvae.workflows.study.spec.entries import Sets
+from pvvae.workflows.study.spec.study import DeclaredStudy, Study, with_rows
 
-SUBSETS, LATTE_VIDEOS = "subsets", "latte_videos"
+SUBSETS, FORECAST, LATTE_VIDEOS = "subsets", "forecast", "latte_videos"
 """Variables that a study of subsets may declare."""
 ALL, FRACTION = "all", "fraction"
 HELD_OUT = 0.1
@@ -34,8 +35,8 @@ Amount = int | Fraction
 # --- The variables
 
 
-def with_subsets(study: Study, variables: Mapping[str, Any]) -> Study:
-    """Apply ``subsets`` and ``latte_videos``, if the study declares them and has such a factor.
+def with_subsets(study: DeclaredStudy, variables: Mapping[str, Any]) -> DeclaredStudy:
+    """Apply ``subsets``, ``forecast`` and ``latte_videos`` to a study that compares subsets.
 
     Raises:
         ConfigError: for a value that cannot be read.
@@ -44,12 +45,15 @@ def with_subsets(study: Study, variables: Mapping[str, Any]) -> Study:
         return study
     if variables.get(SUBSETS) is not None:
         study = _with_rows(study, *place, _amounts(variables[SUBSETS]))
+    if variables.get(FORECAST) is not None and study.answer.kind == "scaling":
+        answer = replace(study.answer, forecast=_forecast_sizes(variables[FORECAST]))
+        study = replace(study, answer=answer)
     if variables.get(LATTE_VIDEOS) is not None:
         study = _with_latte_videos(study, place[1], variables[LATTE_VIDEOS])
     return study
 
 
-def _sizing(study: Study) -> tuple[str, str] | None:
+def _sizing(study: DeclaredStudy) -> tuple[str, str] | None:
     """The factor that sets the size of a subset, and the stage that takes that subset."""
     for stage, entry in study.stages.items():
         if (entry.command or "").startswith(SUBSET_COMMAND) and BY_FRACTION in str(entry.command):
@@ -59,10 +63,23 @@ def _sizing(study: Study) -> tuple[str, str] | None:
     return None
 
 
+def _listed(given: Any) -> list[Any]:
+    return list(given) if isinstance(given, list | tuple) else str(given).split(",")
+
+
+def _forecast_sizes(given: Any) -> tuple[float, ...]:
+    for value in (values := _listed(given)):
+        if not re.fullmatch(r"[1-9][0-9]{0,14}", str(value).strip()):
+            raise ConfigError(
+                f"{FORECAST}: takes numbers of videos, as in {FORECAST}=1000; got {quoted(value)}"
+            )
+    return tuple(dict.fromkeys(map(float, values)))
+
+
 def _amounts(given: Any) -> list[Amount]:
     """Read ``subsets``. A whole number is a count, so 1 is one video, and 1.0 is all of them."""
     amounts: list[Amount] = []
-    for value in given if isinstance(given, list | tuple) else str(given).split(","):
+    for value in _listed(given):
         word, amount = str(value).strip(), None
         with suppress(ConfigError):
             amount = Fraction(1) if word == ALL else parse_fraction(word)
@@ -86,15 +103,17 @@ def _label(amount: Amount) -> str:
     return ALL if amount == 1 else str(amount)
 
 
-def _source(study: Study, stage: str) -> Any:
+def _source(study: DeclaredStudy, stage: str) -> Any:
     """The clips of which a stage takes its subset, as the study's file names them."""
     entry = study.stages[stage]
     word = str(entry.command).removeprefix(SUBSET_COMMAND).split()[0]
     return entry.set.get(word.strip("{}"), word)
 
 
-def _with_rows(study: Study, factor: str, stage: str, amounts: list[Amount]) -> Study:
-    """Replace the values of the factor, and keep the claims whose rows are still there."""
+def _with_rows(
+    study: DeclaredStudy, factor: str, stage: str, amounts: list[Amount]
+) -> DeclaredStudy:
+    """Give the factor one value for each amount. The largest is the default baseline."""
     # All videos are read without a subset, so that the runs of pipelines and studies are reused.
     whole: dict[str, Sets] = {
         name: {key: _source(study, stage) for key in keys}
@@ -107,22 +126,16 @@ def _with_rows(study: Study, factor: str, stage: str, amounts: list[Amount]) -> 
         size = {COUNT: amount} if isinstance(amount, int) else {FRACTION: label}
         rows[label] = whole if label == ALL else {stage: size}
 
-    def is_kept(claim: ClaimEntry) -> bool:
-        named = (
-            side if isinstance(side, str) else side.get(factor)
-            for side in (claim.arm, claim.against)
-        )
-        return all(label is None or label in rows for label in named)
-
-    return replace(
-        study,
-        factors=study.factors | {factor: rows},
-        baseline=study.baseline | {factor: list(rows)[-1]},
-        claims=tuple(filter(is_kept, study.claims)),
-    )
+    former = study.factors[factor]
+    whole_rows = (n for n, sets in former.items() if str(sets.get(stage, {}).get(FRACTION)) == "1")
+    baseline = study.baseline.get(factor)
+    study = with_rows(study, factor, rows, renamed=dict.fromkeys(whole_rows, ALL))
+    if baseline is None or (baseline in former and baseline not in rows):
+        baseline = list(rows)[-1]
+    return replace(study, baseline=study.baseline | {factor: baseline})
 
 
-def _with_latte_videos(study: Study, stage: str, choice: Any) -> Study:
+def _with_latte_videos(study: DeclaredStudy, stage: str, choice: Any) -> DeclaredStudy:
     """Let the latents be those of all videos, whichever subset their VAE has learned from."""
     if choice not in (ALL, "subset"):
         raise ConfigError(f"{LATTE_VIDEOS}: must be {ALL} or subset, got {quoted(choice)}")

@@ -9,8 +9,7 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
-from launchers.recipe import Recipe, Stage, apply_recipe, is_variable
-from launchers.recipe.balls import names_balls
+from launchers.recipe import Recipe, Stage, apply_recipe, balls, is_variable
 from launchers.recipe.clip_keys import buckets, with_frames
 from launchers.recipe.keys import keys_for
 from launchers.recipe.latent import LATENT, latent_label
@@ -19,12 +18,22 @@ from launchers.recipe.recipe import RecipeRequest
 from launchers.recipe.sizes import LADDER, SHIPPED, read_size, size_label
 from launchers.shipped_configs import config_named
 from launchers.slurm.resources import over_defaults
+from launchers.studies.exact_scores import with_exact_scores
 from launchers.studies.origins import StatedSets, attributed
 from launchers.studies.resolver import is_relative
 from launchers.studies.subsets import with_subsets, without_empty_subsets
 from pvvae import config as codec
 from pvvae.addresses import is_remote
-from pvvae.config.layers import Change, found_at, user_wins, users_values
+from pvvae.config.codec import shipped_name
+from pvvae.config.layers import (
+    Change,
+    Rules,
+    applies,
+    config_files,
+    found_at,
+    user_wins,
+    users_values,
+)
 from pvvae.data.shards.index import ShardIndex
 from pvvae.data.video.crops import ENLARGEMENT
 from pvvae.errors import ConfigError, prefixed, quoted
@@ -34,7 +43,7 @@ from pvvae.workflows.study.outcomes import MARK, Arm, arm_name
 from pvvae.workflows.study.spec.entries import CONFIG, FLOPS, RATE_OF, Sets, StageEntry
 from pvvae.workflows.study.spec.expansion import Task
 from pvvae.workflows.study.spec.sections import Conditions, MergedStudy, merge_study
-from pvvae.workflows.study.spec.study import Study, decode_study
+from pvvae.workflows.study.spec.study import DeclaredStudy, Study, decode_study
 from stages import program
 
 # --- Telling the study's own keys from those of its stages
@@ -180,17 +189,19 @@ def read_with_variables(path: Path, words: Sequence[str]) -> tuple[Study, Stated
             given[name] = value
     given |= typed
     asked = _kind_of(str(given.get("size", "full")), path)
-    on_balls = "videos" in given and names_balls(str(given["videos"]))
-    conditions = Conditions(adapted=len(own) < len(words), size=asked, on_balls=on_balls)
+    on_balls = "videos" in given and balls.names_balls(str(given["videos"]))
+    adapted = len(own) < len(words) or ("videos" in given and _inherits_section(path))
+    conditions = Conditions(adapted=adapted, size=asked, on_balls=on_balls)
     merged = merge_study(path, own, conditions)
-    study = decode_study(merged.data, path)
-    placeholders = {
-        name: keys.pop(name, value)
-        for name, value in study.variables.items()
-        if not is_variable(name)
-    }
-    with prefixed(str(path)):
+    placeholders: dict[str, Any] = {}
+
+    def with_own_variables(study: DeclaredStudy) -> DeclaredStudy:
+        own_variables = (item for item in study.variables.items() if not is_variable(item[0]))
+        placeholders.update({name: keys.pop(name, value) for name, value in own_variables})
         study = with_subsets(study, placeholders)
+        return with_exact_scores(study, merged) if on_balls else study
+
+    study = decode_study(merged.data, path, adapt=with_own_variables)
     if (pipeline := study.variables.get(PIPELINE) if pipeline is None else pipeline) is not None:
         if typed:
             raise ConfigError(f"{next(iter(typed))}: comes from {pipeline}; leave one of them out")
@@ -198,7 +209,8 @@ def read_with_variables(path: Path, words: Sequence[str]) -> tuple[Study, Stated
     chosen = {name: str(value) for name, value in study.variables.items() if is_variable(name)}
     variables = chosen | typed
     size = _kind_of(variables.get("size", "full"), path)
-    labels = (size, f"{variables.get('backbone')}_{size}", f"{size}_{variables.get('optimizer')}")
+    labels = [size, f"{variables.get('backbone')}_{size}", f"{size}_{variables.get('optimizer')}"]
+    labels += [f"{size}_{balls.LABEL}"] if on_balls else []
     stated = {name: _filled(one.set, placeholders) for name, one in study.stages.items()}
     for label in labels:
         for name, overrides in stated.items():
@@ -239,6 +251,12 @@ def read_with_variables(path: Path, words: Sequence[str]) -> tuple[Study, Stated
     changes = {variant: stage.changes for variant, stage in zip(sets, recipe.stages, strict=True)}
     found = StatedSets(study, merged, sets_of, lambda arm, s: changes[_variant(study, arm, s)])
     return study, found, recipe
+
+
+def _inherits_section(path: Path) -> bool:
+    """Whether ``with_variables`` is ours, and so serves a file that names its videos itself."""
+    files = [file for file, data in config_files(path) if data.get("with_variables")]
+    return bool(files) and all(map(shipped_name, files)) and applies(Rules.V0_9)
 
 
 def _kind_of(size: str, study: Path) -> str:

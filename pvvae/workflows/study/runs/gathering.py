@@ -329,6 +329,8 @@ def _at(plain: Mapping[str, Any], value: str) -> Any:
         return plain["metrics"].get(value, {}).get("value")
     found: Any = plain
     for part in value.split("."):
+        if isinstance(found, list):
+            found = {str(place): item for place, item in enumerate(found)}
         found = found.get(part) if isinstance(found, Mapping) else None
     return found
 

@@ -156,7 +156,8 @@ class ValueReference:
     stage: str
     """Name of the stage whose output contains the value."""
     value: str
-    """A metric of the stage's results.json; with dots, a path in it (times.ispeed)."""
+    """A metric of the stage's results.json; with dots, a path in it (times.ispeed), in which
+    a number is a place in a list, counted from 0."""
     of: str | None = None
     """Kind of line in metrics.jsonl from which to read ``value``, instead of from results.json; the
     last such line is used. All such lines together form the measure's curve."""

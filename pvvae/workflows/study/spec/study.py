@@ -19,7 +19,7 @@ pvvae ``command``, with the placeholder ``{run}`` for its folder and one for eac
 
 import itertools
 import math
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Annotated, Any
@@ -92,7 +92,8 @@ class DeclaredStudy:
     sizes: dict[str, dict[str, Sets]] = field(default_factory=dict)
     """Overrides of the stages' configs for each value of ``size=``, nested by size and stage. Those
     under a name such as ``cnn_tiny`` apply in addition, where ``backbone=`` or a factor chooses
-    that network, and those under ``tiny_muon`` where ``optimizer=`` chooses that optimizer."""
+    that network, those under ``tiny_muon`` where ``optimizer=`` chooses that optimizer, and those
+    under ``mini_balls`` with ``videos=toy:balls``."""
     count_optimizer: bool = False
     """Whether budgets (``flops``) and reported FLOPs include the optimizer's matrix products. With
     small batches, Muon's can exceed the network's own. A study whose budgets were first counted
@@ -218,6 +219,31 @@ class DeclaredStudy:
 def labelled(cell: str | Mapping[str, Any]) -> str | dict[str, str]:
     """Convert a cell's factor labels to strings, since YAML may have read them as numbers."""
     return cell if isinstance(cell, str) else {f: str(label) for f, label in cell.items()}
+
+
+def with_rows(
+    study: DeclaredStudy,
+    factor: str,
+    rows: dict[str, dict[str, Sets]],
+    *,
+    renamed: Mapping[str, str],
+) -> DeclaredStudy:
+    """Give a factor other values, and leave out the claims about those that it no longer has.
+
+    ``renamed`` gives the new name of each former value that stays under another.
+    """
+
+    def side(cell: str | dict[str, str]) -> dict[str, str]:
+        cell = {factor: cell} if isinstance(cell, str) else cell
+        return {f: renamed.get(label, label) if f == factor else label for f, label in cell.items()}
+
+    gone = {renamed.get(label, label) for label in study.factors[factor]} - rows.keys()
+    claims = []
+    for claim in study.claims:
+        arm, against = side(claim.arm), side(claim.against)
+        if gone.isdisjoint((arm.get(factor), against.get(factor))):
+            claims.append(replace(claim, arm=arm, against=against))
+    return replace(study, factors=study.factors | {factor: rows}, claims=tuple(claims), paper={})
 
 
 # --- Validation
@@ -478,6 +504,10 @@ class Study(DeclaredStudy):
         check_study(self)
 
 
+_Unchecked = type("Study", (DeclaredStudy,), {})
+"""The keys of a study under the name that messages give it."""
+
+
 def read_study(
     path: Path,
     overrides: Sequence[str] = (),
@@ -498,14 +528,22 @@ def read_study(
     return decode_study(merge_study(path, overrides, conditions).data, path)
 
 
-def decode_study(data: Mapping[str, Any], path: Path) -> Study:
-    """Check the merged keys of the study in ``path``. Raises as :func:`read_study` does."""
+def decode_study(
+    data: Mapping[str, Any],
+    path: Path,
+    *,
+    adapt: Callable[[DeclaredStudy], DeclaredStudy] = lambda study: study,
+) -> Study:
+    """Check the merged keys of the study in ``path``. Raises as :func:`read_study` does.
+
+    ``adapt`` changes the study before its keys are checked against each other, so that a claim
+    may name a row that a variable adds.
+    """
     if data.get("laws") and any(data.get(key) for key in MADE_BY_LAWS):
         raise ConfigError(f"{path}: laws: make their own {', '.join(MADE_BY_LAWS)}; remove those")
     if "factors" not in data and not data.get("laws"):
         raise ConfigError(f"{path}: not a study: it has no factors; see configs/studies")
-    try:
+    with prefixed(str(path)):
         # null is absent: a study can give up what the one that it extends has.
-        return codec.decode(Study, {key: v for key, v in data.items() if v is not None})
-    except ConfigError as error:
-        raise ConfigError(f"{path}: {error}") from None
+        declared = codec.decode(_Unchecked, {k: v for k, v in data.items() if v is not None})
+        return Study(**vars(adapt(declared)))
