@@ -33,6 +33,7 @@ setup(
         "lpips>=0.1.4",
         "einops>=0.6",
         "filelock>=3.8",
+        "hjson>=3.0",  # the parser that DeepSpeed uses for its configs
         "jinja2>=3.0",
         "webdataset>=1.0",
         "pyyaml>=6.0",

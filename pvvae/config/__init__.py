@@ -3,8 +3,8 @@
 Begin at ``read_yaml`` and ``decode`` in ``codec.py``, which also finds the shipped configs.
 ``overrides.py`` merges configs and applies ``key.path=value``. ``reading.py`` parses any YAML or
 JSON file within size limits. Each config class stands beside the code that it configures.
-``deepspeed_file.py`` translates a DeepSpeed config into our keys. ``layers.py`` names the places
-that set values, and gives the origin of each.
+``deepspeed_reading.py`` reads a DeepSpeed config, and ``deepspeed_file.py`` translates it into our
+keys. ``layers.py`` names the places that set values, and gives the origin of each.
 """
 
 from pvvae.config.codec import check_ranges, decode, differences, encode, load_plugins, read_yaml

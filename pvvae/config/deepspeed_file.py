@@ -1,25 +1,34 @@
 """Translating a user's DeepSpeed config into the keys of a stage.
 
 A setting for which we have a key sets that key, so that plans, checks and resuming all see it.
-Settings that only tune or observe DeepSpeed are passed on, under ``engine.deepspeed``. All others
-are refused, because the loop, its checkpoints or its optimizers would not honour them.
+Settings that only tune or observe DeepSpeed are passed on, under ``engine.deepspeed``. Those that
+are "auto", off or without effect are dropped. All others are refused, because the loop, its
+checkpoints or its optimizers would not honour them.
 """
 
 import argparse
 import difflib
+import functools
+import importlib.util
 import json
+import math
+import os
+import sys
 from collections.abc import Iterator, Mapping
+from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
-from pvvae.config.reading import read_config_file
-from pvvae.errors import ConfigError, quoted
+from pvvae.config.deepspeed_reading import ZERO as ZERO
+from pvvae.config.deepspeed_reading import is_comment, read_deepspeed
+from pvvae.config.reading import DEEPEST, INT_LIMIT
+from pvvae.errors import ConfigError, one_line, quoted
 
 DEEPSPEED_KEY = "deepspeed_config"
 """The key of a training stage that names the file. It stands for the keys that the file sets."""
-ZERO = "zero_optimization."
 OURS: dict[str, tuple[str, dict[Any, Any] | None]] = {
     ZERO + "stage": ("engine.zero_stage", {stage: stage for stage in range(4)}),
+    "zero_optimization": ("engine.zero_stage", {False: 0, True: 1}),  # its oldest form
     ZERO + "overlap_comm": ("engine.overlap", {True: True, False: False}),
     ZERO + "reduce_bucket_size": ("engine.bucket_elements", None),
     ZERO + "stage3_param_persistence_threshold": ("engine.persistent_elements", None),
@@ -57,20 +66,70 @@ PASSED: dict[str, type] = {
 }
 """The settings that DeepSpeed gets as they are, with their types."""
 PASSED_SECTIONS = ("comms_logger.", "csv_monitor.", "flops_profiler.", "tensorboard.", "timers.")
+ALIASES = {
+    **{
+        ZERO + name: f"{ZERO}stage3_{name}"
+        for name in (
+            "gather_16bit_weights_on_model_save",
+            "max_live_parameters",
+            "max_reuse_distance",
+            "model_persistence_threshold",
+            "param_persistence_threshold",
+            "prefetch_bucket_size",
+        )
+    },
+    ZERO + "stage3_gather_fp16_weights_on_model_save": (
+        ZERO + "stage3_gather_16bit_weights_on_model_save"
+    ),
+    ZERO + "cpu_offload_use_pin_memory": ZERO + "offload_optimizer.pin_memory",
+}
+"""DeepSpeed's other names for a setting."""
+ADAMS = ("fusedadam", "cpuadam", "deepspeedcpuadam")
+"""Names for implementations of the same optimizer."""
 FIXED = {
     "bf16.check_grad_overflow": True,
     "data_types.grad_accum_dtype": "fp32",
     "gradient_predivide_factor": 1,
     "optimizer.params.adam_w_mode": True,
-    "optimizer.params.fused": True,
-    "optimizer.params.torch_adam": True,
+    "optimizer.params.bias_correction": True,
     "prescale_gradients": False,
+    "sequence_parallel_size": 1,
     "sparse_gradients": False,
-    "zero_force_ds_cpu_optimizer": False,
     ZERO + "elastic_checkpoint": False,
-    ZERO + "round_robin_gradients": False,  # it reorders the shards that we save and average
+    ZERO + "ignore_unused_parameters": True,
+    ZERO + "load_from_fp32_weights": True,
+    ZERO + "memory_efficient_linear": True,
+    ZERO + "offload_optimizer.ratio": 1,
 }
-"""Settings that are accepted only with the value that every run has."""
+"""Settings that are accepted only with the value that every run has, or when they are off."""
+CHANGE_RESULTS_WHEN_OFF = ("optimizer.params.adam_w_mode", "optimizer.params.bias_correction")
+OFF: tuple[Any, ...] = (False, "none", "", [])
+ALSO_OFF = {
+    "gradient_accumulation_steps": 1,
+    "scheduler.params.last_batch_iteration": -1,
+    "scheduler.params.warmup_type": "linear",  # as ours is
+    "steps_per_print": math.inf,
+    "tensor_parallel.autotp_size": 1,
+    ZERO + "mics_shard_size": -1,
+    ZERO + "zero_hpz_partition_size": 1,
+}
+"""The value with which each of these settings asks for nothing."""
+OFF_BY_DEFAULT = ("fp16", "amp", "torch_autocast", "wandb", "comet", ZERO + "offload_param")
+"""Sections that DeepSpeed ignores unless they have their ``enabled`` or ``device``."""
+WITHOUT_EFFECT = (
+    "aio.",
+    *(f"bf16.{name}" for name in ("loss_scale", "min_loss_scale", "initial_scale", "hysteresis")),
+    *(f"{ZERO}offload_optimizer.{name}" for name in ("nvme_", "buffer_", "pipeline", "fast_init")),
+    "optimizer.params.fused",
+    "optimizer.params.torch_adam",
+    "zero_force_ds_cpu_optimizer",
+)
+"""The beginnings of settings that matter only with fp16 or NVMe, or that choose among equal
+implementations of AdamW."""
+LEFT_OUT = {
+    ZERO + "round_robin_gradients": "it changes only the speed, and would reorder our checkpoints"
+}
+"""Settings that change no result, and that a run goes without. The user is told the reason."""
 BATCH = "data.slots and the batch of data.buckets (for Latte, batch and slots)"
 INSTEAD = {
     "train_batch_size": BATCH,
@@ -80,8 +139,7 @@ INSTEAD = {
     "optimizer.": "the keys under optimizer",
     **dict.fromkeys(("fp16", "amp", "torch_autocast", "bf16", "data_types"), "engine.precision"),
     "activation_checkpointing": "engine.activation_checkpointing",
-    ZERO + "offload_": "engine.offload",
-    "aio": "engine.offload",
+    **dict.fromkeys((ZERO + "offload_", ZERO + "cpu_offload"), "engine.offload"),
     "compile": "engine.compile",
     "checkpoint": "loop.checkpoint_every and loop.keep_last",
     "wandb": "tracking.wandb",
@@ -98,37 +156,53 @@ def add_deepspeed_options(parser: argparse.ArgumentParser) -> None:
         metavar="FILE",
         help='a DeepSpeed config for training, in which "auto" means our value',
     )
-    parser.add_argument("--deepspeed", action="store_true", help="has no effect; it is always on")
+    parser.add_argument(
+        "--deepspeed", action="store_true", help="is always on; a FILE after it is its config"
+    )
 
 
 def with_deepspeed_option(arguments: argparse.Namespace) -> list[str]:
     """A command's overrides, after its DeepSpeed config, so that a key wins over that file."""
-    if (file := vars(arguments).get(DEEPSPEED_KEY)) is None:
-        return list(arguments.overrides)
-    return [f"{DEEPSPEED_KEY}={json.dumps(file, ensure_ascii=False)}", *arguments.overrides]
+    file, overrides = vars(arguments).get(DEEPSPEED_KEY), list(arguments.overrides)
+    # In transformers' scripts, `--deepspeed` takes the file. In DeepSpeed's own, it takes nothing.
+    bare = [word for word in overrides if "=" not in word]
+    if vars(arguments).get("deepspeed") and len(bare) == 1 and file in (None, bare[0]):
+        overrides.remove(file := bare[0])
+    if file is None:
+        return overrides
+    return [f"{DEEPSPEED_KEY}={json.dumps(file, ensure_ascii=False)}", *overrides]
 
 
 def deepspeed_keys(source: object, *, has_discriminator: bool) -> dict[str, Any]:
     """The values, by ``key.path``, that a DeepSpeed config sets in a stage.
 
     Args:
-        source: the path of a JSON or YAML file, its content, or None.
+        source: the path of a JSON or YAML file or of accelerate's config, its content, or None.
         has_discriminator: whether the stage has a second engine, which gets the same settings.
 
     Raises:
         ConfigError: naming every setting that cannot be honoured, and the key to use instead.
     """
+    try:
+        file = read_deepspeed(source)
+    except ConfigError as error:
+        raise ConfigError(f"{DEEPSPEED_KEY}: {error}") from None
+    where = f"{DEEPSPEED_KEY}: {source}" if isinstance(source, str) else DEEPSPEED_KEY
     keys: dict[str, Any] = {}
-    refused: dict[str, list[str]] = {}
-    for path, value in _settings(_read(source)):
+    refused = {"stands twice; remove one of them": list(file.repeated)} if file.repeated else {}
+    settings = _in_effect(dict(_settings(file.settings)), file.settings)
+    for path, value in settings.items():
         try:
-            keys |= _translated(path, value)
+            keys |= _translated(ALIASES.get(path, path), value)
         except ValueError as remedy:
-            refused.setdefault(str(remedy), []).append(path)
+            refused.setdefault(str(remedy), []).append(file.spelled.get(path, path))
     if refused:
-        where = f"{DEEPSPEED_KEY}: {source}" if isinstance(source, str) else DEEPSPEED_KEY
         parts = (f"{', '.join(paths)}: {remedy}" for remedy, paths in refused.items())
         raise ConfigError(f"{where}: {'. '.join(parts)}")
+    for path in filter(settings.get, LEFT_OUT):
+        _say_once(f"{where}: {path}: is left off, since {LEFT_OUT[path]}")
+    if file.unused:
+        _say_once(f"{where}: {', '.join(file.unused)}: is not used; set --processes or --hostfile")
     second = {f"discriminator_{k}": v for k, v in keys.items() if k.startswith("engine.")}
     return keys | second if has_discriminator else keys
 
@@ -144,46 +218,65 @@ def deepspeed_beside(data: Mapping[str, Any], file: Path) -> dict[str, str]:
 def check_passed(settings: Mapping[str, Any]) -> None:
     """Raise ValueError unless DeepSpeed can be given all these settings as they are."""
     for path, value in _settings(settings, every=True):
+        if (path, value) == ("steps_per_print", 0):
+            raise ValueError(f"deepspeed.{path}: must be 1 or more, got 0")
         if not _is_passed(path) or value == "auto":
             raise ValueError(
                 f"deepspeed.{path}: is not passed on; give it in a {DEEPSPEED_KEY}=FILE"
             )
 
 
-def _read(source: object) -> Mapping[str, Any]:
-    if isinstance(source, str):
-        path = Path(source).expanduser()
-        if not path.is_file():
-            raise ConfigError(f"{DEEPSPEED_KEY}: {path}: no such file; name a DeepSpeed config")
-        try:
-            source = json.loads(path.read_bytes())  # which detects the encoding
-        except (
-            ValueError,
-            RecursionError,
-        ):  # YAML allows the comments and commas that DeepSpeed does
-            source = read_config_file(path)
-            if not source:
-                raise ConfigError(f"{DEEPSPEED_KEY}: {path}: is empty; save it again") from None
-    if not isinstance(source, Mapping | None):
-        raise ConfigError(
-            f"{DEEPSPEED_KEY}: must be a JSON file with one object, got {quoted(source)}"
-        )
-    return source or {}
+@functools.cache
+def _say_once(line: str) -> None:
+    if os.environ.get("RANK", "0") == "0":
+        print(f"pvvae: {one_line(line)}", file=sys.stderr)
 
 
 def _settings(
     section: Mapping[str, Any], prefix: str = "", *, every: bool = False
 ) -> Iterator[tuple[str, Any]]:
-    """A config's values by their paths, without those that are "auto" or have no effect."""
-    switch = section.get("enabled", section.get("device"))
-    is_off = switch in (False, "none", "auto")
+    """A config's values by their paths, without those that are "auto" or in an idle section."""
+    switch = next((name for name in ("enabled", "device") if name in section), None)
+    is_off = prefix[:-1] in OFF_BY_DEFAULT
+    is_off = _plain(section[switch]) in (*OFF, "auto", None) if switch else is_off
     for name, value in section.items():
         path = f"{prefix}{name}"
-        is_idle = is_off and path not in OURS and not _is_passed(path)
-        if isinstance(value, Mapping):
+        is_known = path in OURS or _is_passed(path)
+        # If a feature is refused, only its switch has to change.
+        is_detail = prefix[:-1] in OFF_BY_DEFAULT and name != switch
+        if not every and (is_comment(name) or (not is_known and (is_off or is_detail))):
+            continue
+        if isinstance(value, Mapping) and path.count(".") < DEEPEST:
             yield from _settings(value, f"{path}.", every=every)
-        elif every or not (value in ("auto", None) or is_idle):
-            yield path, value
+        elif every or _plain(value) not in ("auto", None, ALSO_OFF.get(path)):
+            yield path, value if every else _plain(value)
+
+
+def _plain(value: Any) -> Any:
+    """A value, without the quotes or capitals with which some files write a switch."""
+    words = {"true": True, "false": False, "none": "none", "auto": "auto", "inf": math.inf}
+    return words.get(value.lower(), value) if isinstance(value, str) else value
+
+
+def _in_effect(settings: dict[str, Any], whole: Mapping[str, Any]) -> dict[str, Any]:
+    """The settings without those that the file's other settings leave without an effect."""
+
+    def below(prefix: str) -> list[Any]:
+        return [value for path, value in settings.items() if path.startswith(prefix)]
+
+    idle = list(WITHOUT_EFFECT)
+    # A schedule's type means nothing without its numbers, and those are what has to change.
+    if isinstance(scheduler := whole.get("scheduler"), Mapping) and scheduler.get("params"):
+        idle.append("scheduler.type")
+    if not any(value is True for value in below("activation_checkpointing.")):
+        idle.append("activation_checkpointing.")
+    if settings.get(ZERO + "stage") in (0, 1, 2):
+        idle += [ZERO + "offload_param.", ZERO + "cpu_offload_param"]
+    if settings.get(ZERO + "stage") == 0:
+        idle += [ZERO + "overlap_comm"] * (settings.get(ZERO + "overlap_comm") is True)
+    if not settings.get("optimizer.params.weight_decay"):
+        idle.append("optimizer.params.adam_w_mode")
+    return {path: value for path, value in settings.items() if not path.startswith(tuple(idle))}
 
 
 def _is_passed(path: str) -> bool:
@@ -195,31 +288,56 @@ def _translated(path: str, value: Any) -> dict[str, Any]:
     if path in OURS:
         key, values = OURS[path]
         if values is None:
-            return {key: _as_type(value, int if key.endswith("_elements") else None)}
-        if (value := value.lower() if isinstance(value, str) else value) not in list(values):
+            kind = int if key.endswith("_elements") else list if key.endswith("betas") else float
+            return {key: _as_type(value, kind)}
+        value = value.lower() if isinstance(value, str) else value
+        if (value := "adam" if value in ADAMS else value) not in list(values):
             raise ValueError(f"must be {' or '.join(map(json.dumps, values))}; our key is {key}")
         return {key: values[value]}
     if _is_passed(path):
-        return {f"engine.deepspeed.{path}": _as_type(value, PASSED.get(path))}
+        value = _as_type(value, PASSED.get(path))
+        if (path, value) == ("steps_per_print", 0):
+            raise ValueError("must be 1 or more; remove it to print nothing")
+        if path == "tensorboard.enabled" and value and not importlib.util.find_spec("tensorboard"):
+            raise ValueError("needs a package; run `pip install tensorboard`, or write false")
+        return {f"engine.deepspeed.{path}": value}
+    if path in LEFT_OUT or (
+        value in OFF and path not in CHANGE_RESULTS_WHEN_OFF and not _near(path)
+    ):
+        return {}
     if path in FIXED:
         if value != FIXED[path]:
             raise ValueError(f'is always {json.dumps(FIXED[path])} here; write that or "auto"')
         return {}
     if ours := next((keys for start, keys in INSTEAD.items() if path.startswith(start)), None):
         raise ValueError(f'cannot be honoured; remove it or write "auto", and set {ours}')
-    near = difflib.get_close_matches(path, [*OURS, *PASSED], n=1, cutoff=0.9)
-    hint = f"did you mean {near[0]}?" if near else "remove it, since we have no such feature"
+    near = _near(path)
+    hint = f"did you mean {near}?" if near else "remove it, since we have no such feature"
     raise ValueError(f"cannot be honoured; {hint}")
+
+
+def _near(path: str) -> str | None:
+    """The setting that an unknown one may be a misspelling of."""
+    section, _, name = path.rpartition(".")
+    known = {
+        one.rpartition(".")[2]: one for one in (*OURS, *PASSED) if one.rpartition(".")[0] == section
+    }
+    near = difflib.get_close_matches(name, known, n=1, cutoff=0.9)
+    return known[near[0]] if near else None
 
 
 def _as_type(value: Any, kind: type | None) -> Any:
     if kind is bool and not isinstance(value, bool):
         raise ValueError(f"must be true or false, got {quoted(value)}")
-    if kind is not int:
+    if kind is list:
+        if not (isinstance(value, list) and len(value) == 2):
+            raise ValueError(f"must be a list of two numbers, got {quoted(value)}")
+        return [_as_type(one, float) for one in value]
+    if kind not in (int, float):
         return value
-    try:  # sizes are usually written like 5e8
-        if not isinstance(value, bool) and float(value).is_integer() and float(value) >= 0:
-            return int(float(value))
-    except (TypeError, ValueError, OverflowError):
-        pass
-    raise ValueError(f"must be a whole number, got {quoted(value)}")
+    with suppress(TypeError, ValueError, OverflowError):  # sizes are usually written like 5e8
+        is_number = not isinstance(value, bool) and 0 <= float(value) < INT_LIMIT
+        if is_number and (kind is float or float(value).is_integer()):
+            return value if kind is float else int(float(value))
+    what = "a whole number" if kind is int else "a number of 0 or more"
+    raise ValueError(f"must be {what}, got {quoted(value)}")

@@ -1,9 +1,11 @@
 """Each setting of a user's DeepSpeed config reaches DeepSpeed, or is refused with our own key."""
 
 import json
+import sys
 from pathlib import Path
 
 import pytest
+import yaml
 
 from launchers.jobs.command import StageCommand, read_command
 from launchers.pipelines.pipeline import read_pipeline
@@ -59,8 +61,9 @@ def test_the_flag_the_key_and_a_config_file_agree_and_typed_keys_win():
     Path("own").mkdir()
     Path("own/vae.yaml").write_text(f"extends: {VAE}\ndeepspeed_config: ../ds.json")
     lines = (f"{VAE} --deepspeed_config ds.json", f"{VAE} deepspeed_config=ds.json", "own/vae.yaml")
+    lines += (f"{VAE} --deepspeed ds.json", f"{VAE} --deepspeed --deepspeed_config ds.json")
     first, *rest = (read_command(f"train {x} optimizer.lr=0.1".split()).load() for x in lines)
-    assert rest == [first, first] and (first.engine.zero_stage, first.optimizer.lr) == (1, 0.1)
+    assert rest == [first] * 4 and (first.engine.zero_stage, first.optimizer.lr) == (1, 0.1)
 
 
 def test_it_reaches_every_training_of_a_pipeline_and_a_study():
@@ -130,3 +133,114 @@ def test_a_trailing_comma_changes_no_number_and_an_empty_file_is_refused(tmp_pat
     path.write_text("")
     with pytest.raises(ConfigError, match="is empty"):
         deepspeed_keys(str(path), has_discriminator=False)
+
+
+def keys_of(content, name="file.json", **saving):
+    Path(name).parent.mkdir(exist_ok=True)
+    Path(name).write_text(content if isinstance(content, str) else json.dumps(content), **saving)
+    return deepspeed_keys(name, has_discriminator=False)
+
+
+@pytest.mark.parametrize(
+    "idle",
+    [
+        {
+            "scheduler": {
+                "type": "WarmupLR",
+                "params": {"warmup_max_lr": "auto", "warmup_min_lr": 0},
+            }
+        },
+        {"activation_checkpointing": {"profile": False, "number_checkpoints": 4}},
+        {"fp16": {"loss_scale_window": 500}, "bf16": {"enabled": "auto", "hysteresis": 2}},
+        {"fp16": {"enabled": "false", "hysteresis": 2}, "wandb": {"enabled": False, "team": "a"}},
+        {"gradient_accumulation_steps": 1, "steps_per_print": "inf", "_comment": "for one node"},
+        {"aio": {"queue_depth": 4}, ZERO + "offload_param": {"device": "cpu", "pin_memory": True}},
+        {ZERO + "zero_quantized_weights": False, ZERO + "zero_hpz_partition_size": 1},
+        {"optimizer": {"params": {"torch_adam": False, "adam_w_mode": False, "amsgrad": False}}},
+        {"hybrid_engine": {"enabled": False, "inner": {"size": 2}}, "pipeline": {}},
+    ],
+)
+def test_what_is_auto_or_off_is_no_reason_to_refuse(idle):
+    assert keys_of(apply_values({}, idle | {ZERO + "stage": 1})) == {"engine.zero_stage": 1}
+
+
+def test_deepspeeds_other_names_for_a_setting_are_taken(capsys):
+    zero = {"max_live_parameters": 0, "param_persistence_threshold": 1e4}
+    zero |= {"stage3_gather_fp16_weights_on_model_save": True, "round_robin_gradients": True}
+    assert keys_of({"zero_optimization": zero, "optimizer": {"type": "FusedAdam"}}) == {
+        f"engine.deepspeed.{ZERO}stage3_max_live_parameters": 0,
+        "engine.persistent_elements": 10_000,
+        f"engine.deepspeed.{ZERO}stage3_gather_16bit_weights_on_model_save": True,
+        "optimizer.name": "adamw",
+    }
+    assert "round_robin_gradients: is left off" in capsys.readouterr().err
+
+
+def test_one_message_lists_all_that_must_change(monkeypatch):
+    monkeypatch.setitem(sys.modules, "tensorboard", None)
+    wrong = {
+        "fp16.enabled": True,
+        "train_batch_size": 64,
+        "scheduler.params.warmup_num_steps": 500,
+        ZERO + "offload_param.device": "cpu",
+        "steps_per_print": 0,
+        "gradient_clipping": -1,
+        "tensorboard.enabled": True,
+        "optimizer.params.adam_w_mode": False,
+    }
+    rest = {"fp16.hysteresis": 2, "scheduler.type": "WarmupLR", ZERO + "stage": 3}
+    rest |= {ZERO + "offload_param.pin_memory": True, "optimizer.params.weight_decay": 0.1}
+    with pytest.raises(ConfigError, match="pip install tensorboard") as refusal:
+        keys_of(apply_values({}, wrong | rest))
+    assert [path for path in wrong | rest if path in str(refusal.value)] == list(wrong)
+    assert keys_of(apply_values({}, dict.fromkeys(wrong, "auto") | rest))["engine.zero_stage"] == 3
+
+
+@pytest.mark.parametrize("saving", [{}, {"encoding": "utf-16", "newline": "\r\n"}])
+@pytest.mark.parametrize(
+    "text",
+    [
+        '// ours\n{"gradient_clipping": 0.5, // low\n"zero_optimization": {"stage": 3 /* all */}}',
+        '{\n\t"gradient_clipping": 0.5\n\t"zero_optimization": {"stage": 3} # no comma\n}',
+        '{"gradient_clipping": "auto", "zero_optimization": {"stage": 3},"gradient_clipping": 0.5}',
+        "gradient_clipping: 0.5\nzero_optimization:\n  stage: 3\n",
+    ],
+)
+def test_it_is_read_as_deepspeed_reads_it(text, saving):
+    assert keys_of(text, **saving) == {"engine.gradient_clipping": 0.5, "engine.zero_stage": 3}
+
+
+@pytest.mark.parametrize(
+    ("text", "line"),
+    [
+        ('{"gradient_clipping": 1, "gradient_clipping": 2}', "gradient_clipping: stands twice"),
+        ('{"zero_optimization": {"stage": 1, "stage": 2,}}', "stage: stands twice"),
+        ('{\n"gradient_clipping": 1, // cut\n"bf16": {', "file.json.*: not valid JSON"),
+        ('{"gradient_clipping": 1 /* never closed', "not valid JSON"),
+        ('{"gradient_cliping": 0}', "did you mean gradient_clipping"),
+        ("distributed_type: FSDP", "a config of accelerate without a section deepspeed_config"),
+        ("deepspeed_config: {zero_stage: 2}\nmixed_precision: fp16", "mixed_precision: cannot be"),
+    ],
+)
+def test_a_faulty_file_gets_one_line(text, line):
+    with pytest.raises(ConfigError, match=line):
+        keys_of(text)
+
+
+def test_the_config_of_accelerate_gives_its_settings_or_names_a_file(capsys):
+    section = {"zero_stage": 3, "gradient_clipping": 0.5, "offload_optimizer_device": "cpu"}
+    section |= {"offload_param_device": "none", "zero3_init_flag": True}
+    launcher = {"distributed_type": "DEEPSPEED", "mixed_precision": "bf16", "num_processes": 8}
+    assert keys_of(yaml.safe_dump(launcher | {"deepspeed_config": section}), "launcher.yaml") == {
+        "engine.zero_stage": 3,
+        "engine.gradient_clipping": 0.5,
+        "engine.offload": "optimizer",
+        "engine.precision": "bf16",
+    }
+    assert "num_processes: is not used" in capsys.readouterr().err
+    keys_of({"bf16": {"enabled": "auto"}, "gradient_clipping": 2}, "other/zero.json")
+    section = {"deepspeed_config_file": "scripts/zero.json"}  # relative to its own project
+    assert keys_of(yaml.safe_dump(launcher | {"deepspeed_config": section}), "other/a.yaml") == {
+        "engine.gradient_clipping": 2,
+        "engine.precision": "bf16",
+    }
