@@ -5,6 +5,7 @@ import importlib
 import os
 import pkgutil
 from collections.abc import Callable, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, replace
 from pathlib import Path
 from types import ModuleType
@@ -14,6 +15,7 @@ import stages
 from arch.registry import file_name, load_plugin
 from pvvae import config as codec
 from pvvae.config.codec import with_defaults
+from pvvae.config.layers import Change, config_changes, found_at, typed_changes
 from pvvae.errors import ConfigError, one_line
 from pvvae.run.completeness import FINISHED, lost_weights
 from pvvae.run.data_seen import value_at
@@ -56,7 +58,8 @@ def load(path: Path, overrides: Sequence[str]) -> tuple[Callable[[Any], None], A
     Raises:
         ConfigError: for anything wrong with the file or the overrides.
     """
-    return decode(codec.apply_overrides(codec.read_yaml(path), overrides), path)
+    data, sets = codec.read_yaml(path), codec.read_overrides(overrides)
+    return decode(_with_own_rate(codec.apply_values(data, sets), path, sets)[0], path)
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -67,7 +70,7 @@ class Start:
     config: Any
     request: Request
     note: str = ""
-    """A message for the user if the run keeps stored settings that differ from its config file."""
+    """A message for the user about its settings, such as stored ones that differ from the file."""
 
     def already_finished(self) -> bool:
         """Whether the run is already finished. If so, tell the user.
@@ -102,20 +105,61 @@ def resume(path: Path, sets: Mapping[str, Any]) -> Start:
     data, request = _read(path, sets)
     folder = Path(str(data.get("run")))
     if not is_begun(folder):
+        data, note = _with_own_rate(data, path, sets)
         run, config = decode(data, path)
-        return Start(run=run, config=config, request=request)
+        return Start(run=run, config=config, request=request, note=note)
+    stated = data
+    with suppress(ConfigError):  # the run may have begun with a rate that is refused today
+        data = _with_own_rate(data, path, sets)[0]
     try:
         current = resolved(decode(data, path)[1])
     except ConfigError:  # the overrides may be valid only with the run's stored settings
         current = data
     settings = stored_settings(folder, current, path, request)
-    run, config = decode(migrate(folder, read_config(folder), settings), path)
+    stored = read_config(folder)
+    if data != stated and value_at(stored, "optimizer.name") == value_at(data, "optimizer.name"):
+        settings = codec.apply_values(settings, {"optimizer.lr": value_at(stored, "optimizer.lr")})
+    run, config = decode(migrate(folder, stored, settings), path)
     kept = codec.differences(resolved(config), with_defaults(current, config))
     # first_windows_note explains this one, where it makes a difference.
     kept = [line for line in kept if not line.startswith("windows: ")]
     listed = "; ".join(line.replace(" != ", ", not ", 1) for line in kept)
     note = f"{folder}: keeps the settings it began with ({listed}); a new run=... gets the new ones"
     return Start(run=run, config=config, request=request, note=one_line(note) if kept else "")
+
+
+def _with_own_rate(
+    data: dict[str, Any], path: Path, sets: Mapping[str, Any]
+) -> tuple[dict[str, Any], str]:
+    if not isinstance(found_at(data, "optimizer.name"), str):
+        return data, ""
+    change, note = own_rate(data, path, [*changes_in(path), *typed_changes(sets)])
+    return codec.apply_values(data, change.sets), note
+
+
+def changes_in(path: Path) -> list[Change]:
+    """What the files of a stage's config set. The config that a run has stored counts as ours."""
+    is_stored = path.name == "config.yaml" and is_run(path.parent)
+    return [replace(one, author="us") if is_stored else one for one in config_changes(path)]
+
+
+def own_rate(plain: Mapping[str, Any], path: Path, changes: Sequence[Change]) -> tuple[Change, str]:
+    """The change that gives an optimizer in another's place its rate, and a line for the user.
+
+    Both are empty unless ``changes``, which made the config ``plain``, have replaced its optimizer.
+
+    Raises:
+        ConfigError: if the user must choose the rate.
+    """
+    from pvvae.engine.own_rate import foreign_rate  # imports torch
+
+    stage_module(plain, path)  # a plugin may register the optimizer
+    if (foreign := foreign_rate(plain, changes)) is None:
+        return Change("derived", "", {}), ""
+    with suppress(ConfigError):  # decoding reports it, if the network is still missing then
+        networks = {key: plain[key] for key in ("backbone", "denoiser") if key in plain}
+        plain = {**plain, **spelled_out(networks)}
+    return foreign.settled(plain)
 
 
 def run_folder(path: Path, sets: Mapping[str, Any]) -> Path:

@@ -14,7 +14,15 @@ from typing import Annotated, Any, Literal, Union, get_args, get_origin
 from arch import ranges, registry
 from pvvae import config as codec
 from pvvae.config.deepspeed_file import DEEPSPEED_KEY
-from pvvae.config.layers import COMMAND_LINE, Change, Layer, found_at, user_wins, users_values
+from pvvae.config.layers import (
+    COMMAND_LINE,
+    Change,
+    Layer,
+    found_at,
+    since_when,
+    user_wins,
+    users_values,
+)
 from pvvae.config.overrides import dotted, expanded, write_override
 from pvvae.errors import ConfigError, quoted
 from pvvae.run.interface import Interface, Output
@@ -128,7 +136,7 @@ class Stage:
             for path, change in users_values(self.changes, self.plain).items()
             if found_at(after.plain, path) != (value := found_at(self.plain, path))
             and not (value is None and path in LEFT_TO_US)
-            and user_wins(path, value)
+            and user_wins(path, value, since=since_when(path, change))
         }
 
     def load(self) -> Any:
@@ -199,6 +207,12 @@ def with_keys(
         unused = {key: value for key, value in unused.items() if key not in reaching}
         sets = _overrides(stage, keys, reaching)
         from_file = {key: value for key, value in sets.items() if key not in reaching.values()}
+        for key in (key for key, path in reaching.items() if path == DEEPSPEED_KEY):
+            # This records all that the file says, including the values that typed keys replace.
+            whole = Change(
+                "key", DEEPSPEED_KEY, _overrides(stage, keys, {key: DEEPSPEED_KEY}), "user"
+            )
+            stage = replace(stage, changes=(*stage.changes, whole))
         stage = stage.under(Change("key", COMMAND_LINE, sets, "user"))
         named = (Change("key", DEEPSPEED_KEY, from_file, "user"),) * bool(from_file)
         changed.append(replace(stage, changes=stage.changes + named))

@@ -4,14 +4,18 @@
 ``recipe=fast`` change the numbers, but not the steps or the clips.
 """
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
+from dataclasses import replace
 from typing import Any
 
 from arch import registry
 from launchers.recipe.clip_keys import buckets
 from launchers.recipe.keys import Stage
-from launchers.recipe.sizes import Size
+from launchers.recipe.sizes import Size, SizeFiles, read_size
+from pvvae.config.layers import found_at, is_corrected
+from pvvae.config.overrides import dotted, expanded
 from pvvae.errors import ConfigError
+from stages import program
 
 PAPERS = "adamw"
 
@@ -22,17 +26,50 @@ def chosen_optimizer(variables: Mapping[str, str]) -> str | None:
     return None if name == PAPERS else name
 
 
+def named_optimizer(variables: Mapping[str, str], keys: Mapping[str, Any]) -> Any:
+    """The optimizer that the command line names for all stages, in whichever way, if any."""
+    plain = keys.get("optimizer.name", variables.get("optimizer"))
+    named = dotted(expanded(keys, {"stage": None})).get("optimizer.name", plain)
+    if named == plain or not read_size(variables.get("size") or "full").overfit:
+        return named
+    return named if is_corrected(f"the test's settings for {named}") else plain
+
+
+def with_own_rates(stages: Sequence[Stage], files: SizeFiles) -> tuple[list[Stage], list[str]]:
+    """Give each optimizer that has replaced another its own rate, and list what the user is told.
+
+    Raises:
+        ConfigError: if the user must choose a rate.
+    """
+    # A user's size file hides the optimizer for which the shipped size has its rates.
+    of_size = [
+        replace(one, sets={"optimizer.name": one.sets["optimizer.name"]})
+        for one in files.sections(None)
+        if one.author == "us" and "optimizer.name" in one.sets
+    ]
+    changed, notes = [], []
+    for stage in stages:
+        if isinstance(found_at(stage.plain, "optimizer.name"), str):
+            # The stage's own changes begin with what the user has changed in its files.
+            ours = [one for one in program.changes_in(stage.config) if one.author == "us"]
+            changes = [*ours, *of_size, *stage.changes]
+            change, note = program.own_rate(stage.plain, stage.config, changes)
+            stage = stage.under(change)
+            notes.append(note)
+        changed.append(stage)
+    return changed, list(filter(None, dict.fromkeys(notes)))
+
+
 def rates_of_another(
     variables: Mapping[str, str], size: Size, keys: Mapping[str, Any]
 ) -> list[str]:
-    """A warning if AdamW would use learning rates that the size chose for another optimizer."""
-    own = size.keys(None).get("optimizer.name", PAPERS)
-    asked = keys.get("optimizer.name", variables.get("optimizer"))
-    if asked != PAPERS or own == PAPERS or any(key.endswith("optimizer.lr") for key in keys):
+    """A line if the key ``optimizer.name`` also changes stages that ``optimizer=`` would leave."""
+    name = keys.get("optimizer.name", PAPERS)
+    if name == PAPERS or not size.keep_adamw:
         return []
     return [
-        f"optimizer: this size has the learning rates of {own}, which may be too high for AdamW; "
-        "consider optimizer.lr=1e-3"
+        f"optimizer.name: gives {name} to every stage; optimizer={name} would leave "
+        f"{' and '.join(size.keep_adamw)} with AdamW, which is faster there at this size"
     ]
 
 

@@ -8,7 +8,7 @@ from typing import Any
 
 from launchers.recipe.keys import Rule, Stage, with_keys
 from launchers.recipe.latent import LATENT
-from launchers.recipe.optimizer import PAPERS
+from launchers.recipe.optimizer import PAPERS, named_optimizer
 from launchers.recipe.recipe import PREPARE, Recipe, apply_recipe
 from launchers.recipe.sizes import read_size
 from pvvae.config import read_overrides
@@ -33,8 +33,7 @@ RATES = ("fps", "frame_stride", "data.fps", "data.frame_stride")
 
 def for_optimizer(variables: Mapping[str, str], keys: Mapping[str, Any]) -> dict[str, str]:
     """Replace ``size=overfit`` with its AdamW variant if the user has chosen AdamW."""
-    name = keys.get("optimizer.name", variables.get("optimizer"))
-    if (variables.get("size"), name) == ("overfit", PAPERS):
+    if (variables.get("size"), named_optimizer(variables, keys)) == ("overfit", PAPERS):
         return {**variables, "size": str(SHIPPED_CONFIGS / "sizes" / f"overfit_{PAPERS}.yaml")}
     return dict(variables)
 

@@ -30,8 +30,10 @@ from launchers.recipe.latent import LATENT, check_latents, latent_label, read_la
 from launchers.recipe.optimizer import (
     PAPERS,
     chosen_optimizer,
+    named_optimizer,
     rates_of_another,
     with_larger_micro_batches,
+    with_own_rates,
 )
 from launchers.recipe.own_data import OwnData
 from launchers.recipe.rules import NETWORKS as NETWORKS
@@ -156,7 +158,7 @@ def apply_recipe(
             raise ConfigError(f"{name}: needs a value; leave it out for the default")
     keys, size_name = keys or {}, variables.get("size", "full")
     on_balls = balls.names_balls(variables.get("videos"))
-    adamw = keys.get("optimizer.name", variables.get("optimizer")) == PAPERS
+    adamw = named_optimizer(variables, keys) == PAPERS
     files = SizeFiles.read(size_name, on_balls=on_balls, adamw=adamw)
     size, names = files.size, {name for stage in stages for name in stage.names}
     if size.overfit and picked is None:
@@ -194,10 +196,10 @@ def apply_recipe(
         merged = partial(with_larger_micro_batches, gpus=size.fast_gpus)
         derived.append(Rule("derived", "recipe=fast", merged, on_conflict="skip"))
         recipe.slurm = size.slurm | {MOST_GPUS: dict(size.fast_gpus)}
-    recipe.stages = resolve(recipe.stages, derived)
+    recipe.stages, on_rates = with_own_rates(resolve(recipe.stages, derived), files)
     recipe.notes += clip_keys.disagreement(recipe.stages)
     recipe.notes += untrained_size(recipe.stages, keys) if VAE not in variables else ()
-    recipe.notes += rates_of_another(variables, size, keys)
+    recipe.notes += [*rates_of_another(variables, size, keys), *on_rates]
     return recipe
 
 
@@ -266,8 +268,12 @@ def _check_optimizer(
     used = {s.plain["optimizer"].get("name", PAPERS) for s in stages if s.plain.get("optimizer")}
     is_typed = any(key.endswith("optimizer.name") for key in keys)
     if name and name not in used and not is_typed and user_wins("optimizer", name):
+        places = (one for stage in stages for one in stage.changes[::-1])
+        source = next((one.source for one in places if "optimizer.name" in dotted(one.sets)), "")
+        where = f", as {source} does" if source and not source.startswith("optimizer=") else ""
         raise ConfigError(
-            f"optimizer: every stage here sets its own; give optimizer.name={name} to replace them"
+            f"optimizer: every stage here sets its own{where}; give optimizer.name={name} to "
+            "replace them"
         )
 
 

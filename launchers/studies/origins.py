@@ -3,18 +3,19 @@
 from collections import defaultdict
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import suppress
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
-from launchers.studies.resolver import is_relative
-from pvvae.config import apply_values
+from launchers.studies.resolver import config_path, is_relative
+from pvvae.config import apply_values, read_yaml
 from pvvae.config.layers import (
     Change,
     Rules,
     found_at,
     is_from_former_release,
     is_placeholder,
+    since_when,
     user_wins,
     users_values,
 )
@@ -23,14 +24,12 @@ from pvvae.errors import ConfigError
 from pvvae.run.declarations import PROVENANCE
 from pvvae.run.folder import read_config
 from pvvae.workflows.study.outcomes import OUTCOMES, Arm, arm_name, read_outcome
-from pvvae.workflows.study.spec.entries import BASELINE, FLOPS, Sets
+from pvvae.workflows.study.spec.entries import BASELINE, FLOPS, RATE_OF, Sets
 from pvvae.workflows.study.spec.expansion import RUNS
 from pvvae.workflows.study.spec.sections import MergedStudy
 from pvvae.workflows.study.spec.study import Study
 from pvvae.workflows.study.spec.variations import RATE
-
-if TYPE_CHECKING:
-    from launchers.studies.request import StudyRequest
+from stages import program
 
 
 def attributed(sets: Sets, places: Sequence[Change]) -> list[Change]:
@@ -63,6 +62,8 @@ class StatedSets:
     merged: MergedStudy
     sets_of: Callable[[Arm, str], Sets]
     before_factors: Callable[[Arm, str], Sequence[Change]]
+    rates: dict[tuple[str, ...], tuple[Change, str]] = field(default_factory=dict)
+    """By stage and cell, the rate of an optimizer that replaces another, and a line about it."""
 
     @classmethod
     def without_variables(cls, study: Study, merged: MergedStudy) -> "StatedSets":
@@ -75,14 +76,19 @@ class StatedSets:
 
     def of(self, study: Study) -> "StatedSets":
         """Those of the same study after its laws or sweeps have added cells and stages."""
-        return replace(self, sets_of=study.sets)
+        return replace(self.without_variables(study, self.merged), rates=self.rates)
 
     def __call__(self, arm: Arm, stage: str) -> Sets:
         """The overrides of one cell in one stage."""
-        return self.sets_of(arm, stage)
+        sets = self.sets_of(arm, stage)
+        if (key := (stage, *arm.values())) not in self.rates:
+            self.rates[key] = self._own_rate(arm, stage, sets)
+        rate = self.rates[key][0].sets
+        return {**{key: value for key, value in sets.items() if key not in rate}, **rate}
 
     def changes(self, arm: Arm, stage: str) -> list[Change]:
         """The places from which a cell's stage takes its overrides."""
+        rate = self.rates.get((stage, *arm.values()), ())[:1]
         arm = {factor: label for factor, label in arm.items() if factor in self.study.factors}
         factors = (
             Change(
@@ -90,7 +96,31 @@ class StatedSets:
             )
             for factor, label in arm.items()
         )
-        return [*self.before_factors(arm, stage), *factors]
+        return [*self.before_factors(arm, stage), *factors, *(one for one in rate if one.sets)]
+
+    def _own_rate(self, arm: Arm, stage: str, sets: Sets) -> tuple[Change, str]:
+        """The rate of a cell whose stage or row names another optimizer, and a line about it."""
+        entry, none = self.study.stages.get(stage), (Change("derived", "", {}), "")
+        if not entry or not entry.config or sets.get(RATE_OF) or is_relative(sets.get(RATE)):
+            return none
+        path, fixed = (
+            config_path(entry, sets),
+            {k: v for k, v in sets.items() if not is_relative(v)},
+        )
+        try:
+            plain = apply_values(read_yaml(path), fixed)
+        except ConfigError:  # resolving the cell reports it, and names the cell
+            return none
+        if not isinstance(found_at(plain, "optimizer.name"), str):
+            return none
+        if entry.sweep and entry.sweep.rates:
+            return none
+        plain["plugins"] = [*(plain.get("plugins") or ()), *self.study.plugins]
+        places = (
+            replace(one, author="user") if one.layer == "factor" else one
+            for one in self.changes(arm, stage)
+        )
+        return program.own_rate(plain, path, [*program.changes_in(path), *places])
 
     def notes(self) -> Iterator[str]:
         """Yield a line for each of the user's values that only some of its runs can take.
@@ -99,11 +129,12 @@ class StatedSets:
             ConfigError: for one that none can take. A size's file serves many studies, and so
                 only gets a line.
         """
-        reached, missed = set(), defaultdict(list)
+        reached, missed, since = set(), defaultdict(list), {}
         for stage in (name for name, entry in self.study.stages.items() if entry.config):
             for arm in self.study.arms:
                 for given, path, value, why in self._fates(arm, stage):
                     key = given.layer, given.source, write_override(path, value)
+                    since[key] = since_when(path, given)
                     if why:
                         missed[key].append(why)
                     else:
@@ -112,19 +143,21 @@ class StatedSets:
             (layer, source, word), why = key, "; ".join(dict.fromkeys(reasons))
             if key in reached or layer in ("size", "config"):
                 yield f"{word} does not hold in every run, since {why}"
-            elif user_wins(*word.split("=", 1)):
+            elif user_wins(*word.split("=", 1), since=since[key]):
                 raise ConfigError(
                     f"{source}: no run would have {word}, since {why}; leave it out, or change that"
                 )
+        yield from dict.fromkeys(note for _, note in self.rates.values() if note)
 
     def _fates(self, arm: Arm, stage: str) -> Iterator[tuple[Change, str, Any, str]]:
         """Each of the user's values for a cell's stage, and why it does not hold there, if so."""
-        changes, before = self.before_factors(arm, stage), dict[str, Any]()
+        changes, sets = self.before_factors(arm, stage), self(arm, stage)
         if not any(change.author == "user" for change in changes):
             return
+        before: dict[str, Any] = {"stage": stage}  # so that a DeepSpeed config gives its keys
         for change in changes:
             before = apply_values(before, change.sets)
-        final, entry = apply_values(before, self(arm, stage)), self.study.stages[stage]
+        final, entry = apply_values(before, sets), self.study.stages[stage]
         budget = final.get(FLOPS, entry.flops)
         has_budget = budget and not (budget == BASELINE and arm == self.study.arm({}))
         for path, given in users_values(changes, before).items():
@@ -144,10 +177,11 @@ class StatedSets:
         return any(one.author == "user" for one in self.merged.changes("factors"))
 
 
-def runs_kept(resolve: Callable[..., "StudyRequest"], asked: "StudyRequest") -> tuple[int, int]:
+def runs_kept(resolve: Callable[..., Any], asked: Any) -> tuple[int, int]:
     """How many of the runs that earlier releases began are in a study, and how many of their seeds.
 
-    The answer does not depend on the requested seeds, so all jobs of a study choose the same rules.
+    ``asked`` is a ``StudyRequest``, and ``resolve`` reads it again with other seeds. The answer
+    does not depend on the requested seeds, so all jobs of a study choose the same rules.
     """
     seeds: dict[str, Any] = {}
     for file in asked.folder.glob(f"{RUNS}/*/*/{PROVENANCE}"):

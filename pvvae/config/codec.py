@@ -252,6 +252,8 @@ def _tuple(target: Any, data: Any, where: str) -> tuple[Any, ...]:
 
 def _named(family: Any, data: Any, where: str) -> Any:
     if not isinstance(data, Mapping) or "name" not in data:
+        if isinstance(data, str) and where == "optimizer" and data in registry.names(family):
+            raise ConfigError(f"{where}: must be a mapping; to choose one, set {where}.name={data}")
         if registry.default_name(family):
             return _dataclass(family, data, where)
         known = ", ".join(registry.names(family))

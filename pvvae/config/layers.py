@@ -18,7 +18,7 @@ import yaml
 
 from pvvae import formats
 from pvvae.config.codec import find_config, name_in_configs, read_yaml, shipped_name
-from pvvae.config.deepspeed_file import deepspeed_beside
+from pvvae.config.deepspeed_file import DEEPSPEED_KEY, deepspeed_beside
 from pvvae.config.overrides import apply_values, dotted, expanded, write_override
 from pvvae.config.reading import read_config_file, read_object
 from pvvae.errors import ConfigError, one_line
@@ -66,7 +66,7 @@ def users_values(changes: Iterable[Change], plain: Mapping[str, Any]) -> dict[st
         path: change
         for change in changes
         if change.author == "user"
-        for path, value in dotted(change.sets).items()
+        for path, value in dotted(expanded(change.sets, plain)).items()
         if value != {} and found_at(plain, path) == value
     }
 
@@ -91,6 +91,19 @@ def config_changes(path: Path) -> list[Change]:
     """What each of the files of a stage's config sets."""
     whole = read_yaml(path)
     return [file_change("config", file, expanded(data, whole)) for file, data in config_files(path)]
+
+
+def typed_changes(sets: Mapping[str, Any]) -> list[Change]:
+    """The overrides of a command line, in which a DeepSpeed config is a place of its own."""
+    return [
+        Change("key", DEEPSPEED_KEY if key == DEEPSPEED_KEY else COMMAND_LINE, {key: value}, "user")
+        for key, value in sets.items()
+    ]
+
+
+def since_when(path: str, change: Change) -> "Rules":
+    """Since when the user's value at ``path`` wins. That of a DeepSpeed config did so later."""
+    return Rules.V0_8 if path in dotted(change.sets) else Rules.V0_9
 
 
 # --- Pipelines and studies that began under earlier rules
@@ -120,6 +133,7 @@ class _Contests:
     """Whether each of the values that some release discarded has been honoured."""
     files: dict[str, None] = field(default_factory=dict)
     """The user's files that were taken for ours."""
+    uncorrected: dict[str, None] = field(default_factory=dict)
 
 
 _CONTESTS: ContextVar[_Contests | None] = ContextVar("contests", default=None)
@@ -137,6 +151,13 @@ def user_wins(path: str, value: Any, *, since: Rules = Rules.V0_8) -> bool:
     wins = applies(since)
     (_CONTESTS.get() or _Contests()).values[write_override(path, value)] = wins
     return wins
+
+
+def is_corrected(what: str) -> bool:
+    """Whether a result gets something that 0.9.0 corrected. If not, the user is told ``what``."""
+    if not (is_now := applies(Rules.V0_9)):
+        (_CONTESTS.get() or _Contests()).uncorrected[what] = None
+    return is_now
 
 
 def is_ours(file: Path, *, misplaced: bool = False) -> bool:
@@ -224,10 +245,11 @@ def _lacking(now: _Contests, then: _Contests) -> str:
     lost = [word for word, wins in then.values.items() if not wins]
     if then.files:  # nothing defended the values of these files, so their loss was not noted
         lost += [word for word in now.values if word not in then.values]
-    what = ", ".join(lost) or " and ".join(f"values in {name}" for name in then.files)
+    yours = ", ".join(lost) or " and ".join(f"values in {name}" for name in then.files)
+    what = " and ".join([f"your {yours}"] * bool(yours) + list(then.uncorrected))
     release = "0.9.0" if then.rules == Rules.V0_8 else "0.8.0"
     return (
-        f"keeps its runs, which began before {release} and lack your {what}; "
+        f"keeps its runs, which began before {release} and lack {what}; "
         "set folder= to a new one to get these values"
     ) * bool(what)
 
@@ -258,12 +280,16 @@ def is_placeholder(value: Any) -> bool:
 
 def with_origins(resolved: Mapping[str, Any], changes: Sequence[Change]) -> str:
     """A resolved config as YAML, in which a comment gives the origin of every value."""
-    given = [(path, value, one) for one in changes for path, value in dotted(one.sets).items()]
+    given: list[tuple[str, Any, Change]] = []
+    for one in changes:
+        with suppress(ConfigError):  # a DeepSpeed config may have gone since it was read
+            given += [(*item, one) for item in dotted(expanded(one.sets, resolved)).items()]
 
     def origin(path: str, value: Any) -> str:
         for key, stated, change in reversed(given):
             if key == path and not (stated in (None, "auto") and stated != value):
-                return str(change.origin)
+                is_replaced = path == "optimizer.lr" and not _is_same_number(stated, value)
+                return "derived: the optimizer's own rate" if is_replaced else str(change.origin)
             if f"{path}.".startswith(f"{key.removesuffix('.like')}.") and stated != {}:
                 if key != path and stated is None:  # a later layer turned the section on again
                     break
@@ -280,6 +306,12 @@ def with_origins(resolved: Mapping[str, Any], changes: Sequence[Change]) -> str:
                 yield f"{indent}{_inline(key)}: {_inline(value)}  # {comment}\n"
 
     return "".join(lines(resolved, "", ""))
+
+
+def _is_same_number(stated: Any, value: Any) -> bool:
+    with suppress(TypeError, ValueError):  # YAML reads 5e-5 as text
+        return float(stated) == float(value)
+    return True
 
 
 def _inline(value: Any) -> str:

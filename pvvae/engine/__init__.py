@@ -4,7 +4,8 @@ Begin with ``Engine`` in ``engine.py``: one network with its optimizer and EMA, 
 
 - ``settings.py`` has ``EngineConfig``, and ``OptimizerConfig`` with the learning rate schedules.
 - ``optimizers`` has the alternatives to AdamW, which build on ``update.py`` and ``matrices.py``.
-  ``auto_rate.py`` derives a learning rate from a network's width.
+  ``auto_rate.py`` derives a learning rate from a network's width, and ``own_rate.py`` decides
+  the rate of an optimizer that replaces another.
 - ``processes.py`` starts the process group, and ``sequence_parallel.py`` splits a clip's tokens.
 - ``buffers.py`` looks after layers with state, and after the network's mode in validation.
 - ``segments.py`` applies activation checkpointing and ``torch.compile``.

@@ -5,11 +5,13 @@ from pathlib import Path
 import pytest
 import yaml
 
+from launchers.studies.request import read
+from pvvae.config.codec import find_config
 from pvvae.errors import ConfigError
 from pvvae.files import write_json, write_text
 from stages import program
 from tests.launchers.recipe.conftest import configs_of, paper
-from tests.launchers.recipe.test_layers import file
+from tests.launchers.recipe.test_layers import PREDICTION, file
 
 
 def begin(config, release, **provenance):
@@ -45,3 +47,55 @@ def test_a_run_keeps_the_values_of_a_file_that_was_taken_for_ours(checkout):
     begin(stage.config, "0.9.0", request=vars(stage.request))
     with pytest.raises(ConfigError, match="seed: 3 != 4"):
         program.resume(own(4), {}).already_finished()
+
+
+def study(name, words, seeds):
+    return read(find_config(name), [*words.split(), "folder=study"], seeds=seeds, only=None)
+
+
+@pytest.mark.parametrize(
+    ("release", "keys", "words", "run", "lacks"),
+    [  # each release gave its run this name
+        (
+            "0.7.0",
+            {},
+            "size=mini with_size.mini.stages.images.set.steps=7",
+            "images/seed1-9b124fba",
+            "with_size.mini.stages.images.set.steps=7",
+        ),
+        (
+            "0.7.0",
+            {"factors": {"latents": {"Recoded control": None}}, "claims": []},
+            "size=mini videos=toy:balls",
+            "latte/recoded-control-seed1-10e492bf",
+            "factors.latents.Recoded control=null",
+        ),
+        (
+            "0.8.0",
+            {"stages": {"vae": {"set": {"steps": 77}}}},
+            "size=tiny",
+            "vae/seed1-373f74e6",
+            "stages.vae.set.steps=77",
+        ),
+    ],
+)
+def test_a_study_keeps_the_runs_of_an_earlier_release(release, keys, words, run, lacks, checkout):
+    folder = "configs/" * (release == "0.8.0")
+    name, run = file(f"{folder}own.yaml", extends=PREDICTION, **keys), Path("study/runs", run)
+    assert run not in {task.folder for task in study(name, words, [1]).whole.tasks.values()}
+    write_json(run / "provenance.json", {"pvvae_version": release})
+    write_text(run / "config.yaml", "seed: 1")
+    begun = study(name, words, [1])
+    assert run in {task.folder for task in begun.whole.tasks.values()}
+    assert lacks in begun.notes[-1].partition("lack your ")[2]
+    assert study(name, words, [2]).notes == begun.notes  # so all seeds get the same settings
+
+
+def test_a_study_of_0_7_keeps_the_runs_that_0_8_made_in_their_place():
+    words = "size=mini with_size.mini.stages.images.set.steps=7"
+    made = [task.folder for task in study(PREDICTION, words, [1]).whole.tasks.values()]
+    stamps = {Path("study/runs/images/seed1-9b124fba"): "0.7.0", **dict.fromkeys(made, "0.8.0")}
+    for run, release in stamps.items():
+        write_json(run / "provenance.json", {"pvvae_version": release})
+        write_text(run / "config.yaml", "seed: 1")
+    assert [task.folder for task in study(PREDICTION, words, [1]).whole.tasks.values()] == made

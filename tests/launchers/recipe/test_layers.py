@@ -143,6 +143,15 @@ def test_a_users_file_wins_wherever_it_is_saved(folder, checkout):
     assert configs["predictive"].backbone.latent_channels == 32
 
 
+def test_a_deepspeed_file_in_a_studys_stage_wins_over_the_studys_sizes():
+    write_json(Path("ds.json"), {"optimizer": {"params": {"lr": 0.00077}}})
+    words = "size=mini", "seeds=[0]", "stages.latte.set.deepspeed_config=ds.json"
+    asked = study("configs/studies/optimizers.yaml", *words)
+    sets = asked.stated({"optimizer": "AdamW"}, "latte")  # the rate around which it is swept
+    assert apply_values({"stage": "latte"}, sets)["optimizer"]["lr"] == 0.00077
+    assert any("optimizer.lr=0.00077 does not hold" in note for note in asked.notes)
+
+
 def test_the_papers_value_is_the_users_in_a_file_that_extends_it_but_not_in_a_copy():
     text, config = (SHIPPED_CONFIGS / "vit/pipeline.yaml").read_text(), "configs/vit/generate.yaml"
     copy = file("copy.yaml", **read_yaml(SHIPPED_CONFIGS.parent / config) | {"num": 2048})

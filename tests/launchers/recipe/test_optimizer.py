@@ -55,7 +55,7 @@ def test_no_study_gives_muon_a_rate_that_was_chosen_for_adamw(name, size):
     assert {one["lr"] for one in sections if one.get("name") == "muon"} == {"auto"}
 
 
-@pytest.mark.parametrize("muon", ["optimizer=muon", "optimizer.name=muon optimizer.lr=auto"])
+@pytest.mark.parametrize("muon", ["optimizer=muon", "optimizer.name=muon"])
 def test_each_stage_takes_its_rate_from_its_own_network(muon):
     words = ("size=small", *muon.split(), "denoiser.depth=2", "backbone.width=256")
     configs = configs_of(paper(*words, network="vit"))

@@ -71,7 +71,7 @@ def test_what_cannot_be_worked_out_is_refused(ask, word, message):
         ask(word)
 
 
-MUON = ("stages.vae.flops=baseline", "stages.vae.set.optimizer.name=muon")
+MUON = ("stages.vae.flops=baseline", "stages.vae.set.optimizer={name: muon, lr: 0.001}")
 
 
 def test_count_optimizer_equalises_the_flops_of_network_and_optimizer_together(ask, plain):
