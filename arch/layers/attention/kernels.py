@@ -129,7 +129,7 @@ def is_unverified(name: str) -> bool:
 
 @cache
 def _has_mark(name: str) -> bool:
-    return os.path.exists(mark_of(name))
+    return awaits_verification(name)
 
 
 # --- Kernels for packed sequences
@@ -164,32 +164,25 @@ class PackedKernel(ABC):
     def __call__(self, q: Tensor, k: Tensor, v: Tensor, mask: Mask) -> Tensor:
         """(B, heads, N, D) and (B, heads, M, D) -> (B, heads, N, D)."""
         q, k, v = (rearrange(part, "b heads n d -> b n heads d") for part in (q, k, v))
-        if isinstance(mask, PrefixMask):
-            out = self._in_a_row(q, k, v, mask.in_a_row(q.shape[1]))
-        elif isinstance(mask, IntervalMask) and mask.apart:
-            out = self._in_a_row(q, k, v, IntervalMask.packed([mask] * len(q)))
-        elif isinstance(mask, IntervalMask):
-            out = self._by_run(q, k, v, mask)
-        else:
+        if mask is None or mask.hides_nothing:
             out = self.plain(q, k, v)
+        elif isinstance(mask, PrefixMask):
+            out = self._in_a_row(q, k, v, mask.in_a_row(q.shape[1]))
+        elif mask.apart:
+            out = self._in_a_row(q, k, v, IntervalMask.packed([mask] * len(q)))
+        else:
+            out = self._by_run(q, k, v, mask)
         return rearrange(out, "b n heads d -> b heads n d")
 
     def _in_a_row(self, q: Tensor, k: Tensor, v: Tensor, mask: IntervalMask) -> Tensor:
         """Compute attention for all clips in one packed call, omitting keys that no query sees."""
-        k, v = (
-            torch.cat([part.flatten(0, 1)[run.begin : run.end] for run in mask.runs])
-            for part in (k, v)
-        )
+        k, v = (mask.without_hidden(part.flatten(0, 1)) for part in (k, v))
         seen = [run.end - run.begin for run in mask.runs]
         return self.packed(q.flatten(0, 1), k, v, queries=mask.queries, keys=seen).view(q.shape)
 
     def _by_run(self, q: Tensor, k: Tensor, v: Tensor, mask: IntervalMask) -> Tensor:
         """Call the kernel once per mask interval, since packing would copy the shared keys."""
-        parts = []
-        asking = torch.split(q, mask.queries, dim=1)
-        for part, (_, begin, end) in zip(asking, mask.runs, strict=True):
-            parts.append(self.plain(part, k[:, begin:end], v[:, begin:end]))
-        return torch.cat(parts, dim=1)
+        return torch.cat([self.plain(*run) for run in mask.by_run(q, k, v, dim=1)], dim=1)
 
 
 # --- flash-attn
@@ -499,8 +492,9 @@ def in_batches(
     limit = batch_limit(q, mask)
     if len(q) <= limit:
         return kernel(q, k, v, mask)
-    parts = (slice(start, start + limit) for start in range(0, len(q), limit))
-    return torch.cat([kernel(q[part], k[part], v[part], _rows(mask, part)) for part in parts])
+    masks = (_rows(mask, slice(start, start + limit)) for start in range(0, len(q), limit))
+    parts = zip(q.split(limit), k.split(limit), v.split(limit), masks, strict=True)
+    return torch.cat([kernel(*part) for part in parts])
 
 
 def _rows(mask: Mask, part: slice) -> Mask:
@@ -613,6 +607,8 @@ def attention(
     Raises:
         ValueError: if a backend is asked for by name that is missing or cannot do this.
     """
+    if isinstance(mask, IntervalMask) and mask.hides_nothing:
+        mask = None
     name, _ = choose(backend, call_of(q, k, v), mask)
     if not q.is_cuda:
         return KERNELS[name](q, k, v, mask)
@@ -673,8 +669,4 @@ def _unmasked(q: Tensor, k: Tensor, v: Tensor) -> Tensor:
 
 
 def _by_run(q: Tensor, k: Tensor, v: Tensor, mask: IntervalMask) -> Tensor:
-    parts = []
-    for start, (queries, begin, end) in zip(mask.starts, mask.runs, strict=True):
-        asking = q[:, :, start : start + queries]
-        parts.append(_unmasked(asking, k[:, :, begin:end], v[:, :, begin:end]))
-    return torch.cat(parts, dim=2)
+    return torch.cat([_unmasked(*run) for run in mask.by_run(q, k, v, dim=2)], dim=2)
