@@ -3,7 +3,8 @@
 The detector follows the held-out error, LPIPS and the training loss. The last is for runs without
 held-out clips, for the steps between validations, and for an EMA that hides a collapse. A run gets
 a warning if any of them is far worse than its best. It is stopped only if the fall was sudden, has
-lasted, and brought no gain elsewhere, because a needless rollback destroys work.
+lasted, and brought no gain elsewhere, because a needless rollback destroys work. An EMA spreads a
+sudden fall over many validations, so there the training loss says whether it was sudden.
 
 Errors are compared in decibels, so that one rule serves a VAE's PSNR and a denoiser's flow loss.
 An unknown value is NaN, which makes every comparison false. The verdict depends only on the lines
@@ -49,12 +50,24 @@ LASTING = 3
 """Collapsed validations in a row after which a run is not expected to recover by itself. Ours."""
 SHORT_RUN, LONG_RUN = 100, 1_000
 """Steps after the warm-up from which a run that has learned nothing is warned, and fails. Ours."""
+DENOISER_EMA = 10_000.0
+"""Steps by which a denoiser's validation lags, unless we are told: Latte's decay is 0.9999."""
+CATCHING_UP = 3
+"""After this many times its lag, an EMA shows 95% of a change."""
+CONFIRMING = 0.25
+"""The share of its limit by which a validation must worsen to confirm a jump in training. Ours."""
+KL_COST = 10.0
+"""The most decibels that a falling KL term explains if its earlier weight is unknown. Ours."""
+PREDICTING = 0.8
+"""The prediction ratio below which a VAE has clearly learned to predict. Ours."""
 LARGE_LOGIT = 100.0
 """Attention logit above which a collapse is blamed on attention. Ours: bf16 steps are 0.5 there."""
 
 LOWER_RATE = "a lower optimizer.lr"
 DENOISER_KEYS = "denoiser.qk_norm=true (from scratch), engine.gradient_clipping=0.1"
 DRIFT = "the decline was slow, so other data would not undo it"
+UNCONFIRMED = "the validation does not confirm it yet"
+RECONSTRUCTS = "it still reconstructs its clips"
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -93,6 +106,8 @@ class _Validation:
     lpips: float
     loss: float
     """The recent training loss in decibels."""
+    ratio: float
+    """The error of the prediction, relative to that of repeating the last observed frame."""
 
 
 class _TrainingLoss:
@@ -153,6 +168,9 @@ class CollapseDetector:
         start: int = 0,
         warmup: int = 0,
         pretrained: bool = False,
+        ema_steps: float | None = None,
+        kl_weight_rose: bool | None = None,
+        predicts: bool = True,
     ) -> None:
         """Begin with an empty log.
 
@@ -161,18 +179,26 @@ class CollapseDetector:
             start: if positive, lines up to this step are ignored, since the run had other data.
             warmup: the steps in which a run is not expected to learn.
             pretrained: whether the run began with trained weights, which need not improve.
+            ema_steps: the steps over which the validated weights are averaged, or 0 without an EMA.
+                None assumes the paper's recipes, in which only the denoiser has one.
+            kl_weight_rose: whether the KL term weighs more than it did when the initial weights
+                were trained; None if that is unknown.
+            predicts: whether training withholds frames. If not, the prediction is bound to fade.
         """
+        self._ema_steps, self._kl_weight_rose, self._predicts = ema_steps, kl_weight_rose, predicts
         self._gan_start, self._start = gan_start, start
         self._warmup, self._pretrained = warmup, pretrained
         self._train: Line = {}
         self._loss = _TrainingLoss(start)
         self._seen: list[_Validation] = []
         self._only_improved = True
-        # These four are smoothed, so that no lucky validation sets a standard.
+        # These are smoothed, so that no lucky validation sets a standard.
         self._recent: _Validation | None = None
         self._best: _Validation | None = None
         self._sharpest: _Validation | None = None
+        self._most_predictive: _Validation | None = None
         self._before_fall: _Validation | None = None
+        self._before_jump: _Validation | None = None
         self._severities: list[float] = []
         self._is_denoiser = False
         self.verdict = Verdict(healthy_step=start, best_step=start)
@@ -218,29 +244,44 @@ class CollapseDetector:
             error=_error(held_out),
             lpips=_decibels(held_out["lpips"]) if held_out.get("lpips") else math.nan,
             loss=self._loss.windows(step, 1)[0],
+            ratio=held_out.get("prediction_ratio", math.nan),
         )
         self._seen.append(now)
         verdict = self._verdict_on(now)
         if not self._before_fall and (stalled := self._stalled(now)):
             verdict = stalled
+        if self._predicts and not verdict.finding:
+            verdict = self._with_lost_prediction(verdict, now)
         self._remember(now)
         self.verdict = verdict
         return verdict
 
     def _verdict_on(self, now: _Validation) -> Verdict:
-        best, before = self._best or now, self._before_fall or self._recent or now
+        best = self._best or now
+        before = self._before_fall or self._before_jump or self._recent or now
         overfits = self._overfits(now, best)
         severity, finding = self._worst_sign(now, best, overfits=overfits)
-        fall = self._fall(now, before, limit=self._held_out_limit(best, now.step))
+        shown = self._held_out_fall(now, before)
+        noise = 0.0 if self._before_jump else self._noise  # one easy window does not undo a jump
+        jump = (now.loss - self._loss_before(before) - noise) / self._limit
+        fall = _largest(shown, jump)
+        # Until an EMA has caught up with such a jump, later validations are compared with this one.
+        is_hidden = jump > SUDDEN and self._steps_after(before, now) < CATCHING_UP * self._lag
+        self._before_jump = before if is_hidden else None
+        is_unconfirmed = False
+        if is_hidden and not finding:
+            severity, finding = self._lasting_jump(now, before)
+            is_unconfirmed = not shown > CONFIRMING
         # Weights that are halfway to a collapse are a poor place to return to.
         healthy_step = self.verdict.healthy_step if fall > 0.5 else now.step
         verdict = Verdict(healthy_step=healthy_step, best_step=best.step)
         if finding:
             # The first signs say most about the cause: later, everything is off.
             advice = self.verdict.advice if self._before_fall else self._advice(now, best)
-            since = self.verdict.since or now.step
-            verdict = replace(verdict, since=since, finding=finding, advice=advice)
-            if fall > SUDDEN:
+            verdict = replace(
+                verdict, since=self._since or now.step, finding=finding, advice=advice
+            )
+            if fall > SUDDEN and not is_unconfirmed:
                 return self._after_fall(verdict, now, before, severity)
         self._before_fall, self._severities = None, []
         if not finding:
@@ -249,7 +290,8 @@ class CollapseDetector:
             return verdict
         if all(map(self._is_ruined, self._seen[-LASTING:])) and not self._is_ruined(best):
             return replace(verdict, lasts=True, can_retry=False)
-        return replace(verdict, doubt=self._gain(now, best) or DRIFT)
+        doubt = UNCONFIRMED if is_unconfirmed else self._gain(now, best) or DRIFT
+        return replace(verdict, doubt=doubt)
 
     def _worst_sign(
         self, now: _Validation, best: _Validation, *, overfits: bool
@@ -268,17 +310,40 @@ class CollapseDetector:
             )
         return 0.0, ""
 
-    def _fall(self, now: _Validation, before: _Validation, *, limit: float) -> float:
-        """The largest loss since ``before``, beyond the noise, as a share of its limit."""
-        earlier = [one for one in self._seen[-30:] if one.step <= self.verdict.healthy_step]
-        # The loss may have been lower since that validation, and step 0 has none.
-        loss = self._loss.lowest if self._loss.lowest_step > before.step else before.loss
-        shares = (
+    def _lasting_jump(self, now: _Validation, before: _Validation) -> tuple[float, str]:
+        """Like ``_worst_sign``, for a denoiser's training loss that two validations found high."""
+        if not self._is_denoiser or len(self._seen) < 2:
+            return 0.0, ""
+        earlier = self._loss_before(before)
+        rise = min(*self._loss.windows(now.step, 4), self._seen[-2].loss) - earlier
+        if not rise > max(FLOW_RISE, SUDDEN * FLOW_RISE + self._noise):
+            return 0.0, ""
+        return rise / FLOW_RISE, (
+            f"training flow loss is {10 ** (now.loss / 10):.3g} at step {now.step}, against "
+            f"{10 ** (earlier / 10):.3g} before it jumped, after step {before.step}"
+        )
+
+    def _held_out_fall(self, now: _Validation, before: _Validation) -> float:
+        """The validation's largest loss since ``before``, less noise, as a share of its limit."""
+        end = self._count_until(self.verdict.healthy_step)
+        earlier = self._seen[max(end - 30, 0) : end]
+        limit = self._held_out_limit(self._best or now, now.step)
+        return _largest(
             (now.error - before.error - _scatter([one.error for one in earlier])) / limit,
             (now.lpips - before.lpips - _scatter([one.lpips for one in earlier])) / LPIPS_RISE,
-            (now.loss - loss - self._noise) / self._limit,
         )
-        return max((share for share in shares if not math.isnan(share)), default=0.0)
+
+    def _loss_before(self, before: _Validation) -> float:
+        # The loss may have been lower since that validation, and step 0 has none.
+        return self._loss.lowest if self._loss.lowest_step > before.step else before.loss
+
+    def _steps_after(self, before: _Validation, now: _Validation) -> int:
+        """The fewest steps for which a change that ``before`` did not see can have lasted."""
+        first = min(self._count_until(before.step), len(self._seen) - 1)
+        return now.step - self._seen[first].step
+
+    def _count_until(self, step: int) -> int:
+        return bisect_right(self._seen, step, key=lambda one: one.step)
 
     def _after_fall(
         self, verdict: Verdict, now: _Validation, before: _Validation, severity: float
@@ -288,7 +353,7 @@ class CollapseDetector:
         recent = self._severities[-LASTING:]
         if doubt := self._gain(now, before):
             if len(recent) == LASTING:  # later falls are measured from this new level
-                self._before_fall, self._severities = None, []
+                self._before_fall, self._before_jump, self._severities = None, None, []
             return replace(verdict, doubt=doubt)
         is_recovering = severity == min(recent) and severity < 0.75 * recent[0]
         loss_agrees = now.loss - self._loss.lowest - self._noise > SUDDEN * self._limit
@@ -312,6 +377,15 @@ class CollapseDetector:
         learns = now.loss < (self._loss.first if is_start else before.loss) - GAIN
         since = min(one.step for one in self._seen[-2 * LASTING :])
         meets_gan = max(since, 1) <= (self._gan_start or 0) < now.step and math.isnan(now.lpips)
+        may_pay_for_kl = self._kl_weight_rose
+        if may_pay_for_kl is None:
+            may_pay_for_kl = now.error < before.error + KL_COST
+        # Random weights are no standard, and an EMA needs time to show a fall.
+        is_telling = self._steps_after(before, now) >= self._lag and (
+            self._pretrained or not is_start
+        )
+        is_steady = math.isfinite(now.error) and self._held_out_fall(now, before) < 0.5
+        has_jumped = bool(self.alarm or self._before_jump)
         gains = {
             "a GAN trades PSNR for texture": meets_gan and now.error < before.error + 2 * PSNR_DROP,
             "the training loss has fallen": learns and not self._loss_has_risen(now),
@@ -319,8 +393,9 @@ class CollapseDetector:
             "LPIPS is no worse": now.lpips < before.lpips + GAIN and now.error > before.error,
             "PSNR is no worse": now.error < before.error + GAIN < math.inf
             and now.lpips > before.lpips + LPIPS_RISE / 2,
-            "the KL term has fallen": is_start and has_fallen("kl"),
+            "the KL term has fallen": is_start and has_fallen("kl") and may_pay_for_kl,
             "it still beats the PCA": is_start and -now.error > now.held_out.get("pca_psnr", 99),
+            "the validation is no worse": has_jumped and is_telling and is_steady,
         }
         return next((gain for gain, holds in gains.items() if holds), "")
 
@@ -351,7 +426,7 @@ class CollapseDetector:
             return None
         fails = is_untrained and steps >= LONG_RUN
         return Verdict(
-            since=self.verdict.since or now.step,
+            since=self._since or now.step,
             healthy_step=self.verdict.healthy_step,
             lasts=fails,
             can_retry=False,
@@ -359,6 +434,20 @@ class CollapseDetector:
             finding=f"{self._score(now)}, against {self._shown(first)} at step 0",
             doubt="" if fails else "it may yet begin to learn",
             advice=self._advice(now, first),
+        )
+
+    def _with_lost_prediction(self, verdict: Verdict, now: _Validation) -> Verdict:
+        """Add a warning if the prediction has lost most of its lead over repeating a frame."""
+        best, ratio = self._most_predictive, _typical([o.ratio for o in self._seen[-LASTING:]])
+        if best is None or not min(ratio, now.ratio) > 1 - (1 - best.ratio) / 3:
+            return verdict
+        return replace(
+            verdict,
+            since=self.verdict.since or now.step,
+            finding=f"the prediction has been lost: prediction_ratio is {now.ratio:.2f} at step "
+            f"{now.step}, against {best.ratio:.2f} at the best step, {best.step}",
+            doubt=RECONSTRUCTS,
+            advice=f"try a higher objective.max_drop_ratio or {LOWER_RATE}",
         )
 
     def _remember(self, now: _Validation) -> None:
@@ -372,6 +461,18 @@ class CollapseDetector:
             self._best = self._recent
         if self._recent.lpips < (self._sharpest.lpips if self._sharpest else math.inf):
             self._sharpest = self._recent
+        ratio = _typical([one.ratio for one in last])
+        if ratio < (self._most_predictive.ratio if self._most_predictive else PREDICTING):
+            self._most_predictive = replace(now, ratio=ratio)
+
+    @property
+    def _since(self) -> int | None:
+        """The first validation of the present trouble, which a lost prediction does not begin."""
+        return None if self.verdict.doubt == RECONSTRUCTS else self.verdict.since
+
+    @property
+    def _lag(self) -> float:
+        return DENOISER_EMA * self._is_denoiser if self._ema_steps is None else self._ema_steps
 
     @property
     def _limit(self) -> float:
@@ -393,9 +494,7 @@ class CollapseDetector:
         limit = min(PSNR_DROP, max(PSNR_DROP, -best.error - GREY_PSNR) / 2)
         meets_gan = self._gan_start is not None and best.step <= self._gan_start < step
         # The allowance does not help a run that has collapsed to count as recovered.
-        return limit + START_ALLOWANCE * (
-            (meets_gan or best.step == 0) and self.verdict.since is None
-        )
+        return limit + START_ALLOWANCE * ((meets_gan or best.step == 0) and self._since is None)
 
     def _overfits(self, now: _Validation, best: _Validation) -> bool:
         """Whether progress on the training clips explains a worse validation."""
@@ -449,6 +548,11 @@ def _error(held_out: Line) -> float:
     is_finite = math.isfinite(held_out.get("mse", 0.0))
     psnr = held_out.get("psnr_nontrivial", held_out.get("psnr", math.nan))
     return -float(psnr) if is_finite else math.inf
+
+
+def _largest(*shares: float) -> float:
+    """The largest of the known shares, or 0 if none is known."""
+    return max((share for share in shares if not math.isnan(share)), default=0.0)
 
 
 def _typical(errors: Sequence[float]) -> float:

@@ -1,17 +1,19 @@
 """What a training run logs: lines of means, validations, and the monitors behind them."""
 
 import time
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
 from pathlib import Path
+from typing import Any
 
 from torch import Tensor
 from tqdm import tqdm
 
 from pvvae import distributed
+from pvvae.errors import ConfigError
 from pvvae.run import checkpoints
 from pvvae.run.declarations import NEW_DATA_STEP, read_provenance
-from pvvae.run.folder import read_config, read_metrics
+from pvvae.run.folder import read_config, read_metrics, run_of
 from pvvae.run.progress import say, say_step
 from pvvae.run.run import Run
 from pvvae.training.collapse import CollapseDetector
@@ -60,9 +62,16 @@ class TrainingLog:
     def replay(self, *, evaluate_every: int, gan_start: int | None, warmup: int = 0) -> None:
         """Rebuild the collapse detector from the run's stored log."""
         start = read_provenance(self._run.folder).get(NEW_DATA_STEP, 0)
-        pretrained = bool(read_config(self._run.folder).get("init"))
+        config = read_config(self._run.folder)
+        decay = config.get("engine", {}).get("ema_decay")
         self.collapse = CollapseDetector(
-            gan_start=gan_start, start=start, warmup=warmup, pretrained=pretrained
+            gan_start=gan_start,
+            start=start,
+            warmup=warmup,
+            pretrained=bool(config.get("init")),
+            ema_steps=0.0 if decay is None else 1 / max(1 - decay, 1e-9),
+            kl_weight_rose=_kl_weight_rose(config),
+            predicts=config.get("objective", {}).get("max_drop_ratio") != 0,
         )
         self.collapse.replay(read_metrics(self._run.folder), every=evaluate_every)
 
@@ -127,3 +136,16 @@ class TrainingLog:
         """Number of unusable clips that were replaced since the last line."""
         share = self._watch.max_unusable
         return self._trainer.quarantine.settle(self._run.folder, done, share=share)
+
+
+def _kl_weight_rose(config: Mapping[str, Any]) -> bool | None:
+    """Whether the KL term weighs more than in the run that ``init`` names; None if unknown."""
+    own = config.get("objective") or {}
+    if not (own.get("weight_kl") and config.get("init")):
+        return False
+    try:  # exported and foreign weights do not say how they were trained
+        earlier = read_config(run_of(Path(config["init"])))["objective"]
+        new, old = own["weight_kl"], earlier["weight_kl"]
+        return bool(new > old or new * earlier["weight_rec"] > old * own["weight_rec"])
+    except (ConfigError, OSError, KeyError, TypeError):
+        return None

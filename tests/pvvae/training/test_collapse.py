@@ -22,6 +22,7 @@ from pvvae.training.collapse import CollapseDetector
 from pvvae.training.loop import LoopConfig, run_loop
 from pvvae.training.monitoring.alerts import UnusedLatents
 from pvvae.training.monitoring.monitor import MonitorConfig
+from pvvae.training.training_log import _kl_weight_rose
 from tests.pvvae.training.scripted import KilledError, Scripted
 from tests.stages.cuts import metrics
 from tests.support.processes import ROOT
@@ -221,6 +222,105 @@ def test_a_denoisers_collapse_does_not_pass_as_overfitting(ema_steps):
     found = follow(held_out, train, steps=250_000)
     assert found[220_000].overfits and stopped_at(found) == 223_000
     assert found[223_000].healthy_step == 220_000
+
+
+@pytest.mark.parametrize(
+    ("rose", "psnr", "stops"),
+    [(False, 16, True), (False, 24, True), (None, 16, True), (None, 24, False), (True, 16, False)],
+)
+def test_only_a_higher_kl_weight_excuses_an_early_posterior_collapse(rose, psnr, stops):
+    def curve(step):
+        return vae(31) | {"kl": 6.0} if step < 600 else vae(psnr) | {"kl": 0.5}
+
+    found = follow(curve, steps=10_000, pretrained=True, kl_weight_rose=rose)
+    assert stopped_at(found) == (3000 if stops else None)
+    assert "posterior collapse" in found[1000].advice
+
+
+@pytest.mark.parametrize(
+    ("init", "kl", "rec", "rose"),
+    [
+        ("first", 1e-5, 1.0, False),
+        ("first/checkpoints/step_00000010", 1e-4, 1.0, True),
+        ("first", 1e-5, 0.1, True),
+        ("box:vit", 1e-5, 1.0, None),
+        ("box:vit", 0.0, 1.0, False),
+        (None, 1e-5, 1.0, False),
+    ],
+)
+def test_the_kl_weight_is_compared_with_that_of_init(init, kl, rec, rose, tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    (tmp_path / "first").mkdir()
+    (tmp_path / "first/config.yaml").write_text("objective: {weight_kl: 1.0e-5, weight_rec: 1.0}")
+    objective = {"weight_kl": kl, "weight_rec": rec}
+    assert _kl_weight_rose({"init": init, "objective": objective}) is rose
+
+
+def behind_an_ema(rise, *, shown=None, seed=0, lag=10_000, ends=math.inf):
+    """Verdicts on a denoiser whose training loss jumps after step 20,000."""
+
+    def held_out(step):
+        share = math.exp(-max(step - ends, 0) / lag) - math.exp(-max(step - 20_000, 0) / lag)
+        return 1 + (rise if shown is None else shown) * share
+
+    train = noisy(latte, lambda step: 1 + rise * (20_000 < step <= ends), 0.005, seed)
+    return follow(noisy(latte, held_out, 0.001, seed), train, steps=60_000, ema_steps=lag)
+
+
+@pytest.mark.parametrize("lag", [1, 1000, 10_000])
+@pytest.mark.parametrize("rise", [0.3, 0.4, 0.6])
+def test_an_ema_does_not_turn_a_jump_into_a_slow_decline(rise, lag):
+    for seed in range(3):
+        found = behind_an_ema(rise, seed=seed, lag=lag)
+        assert found[22_000].finding and 23_000 <= stopped_at(found) <= 26_000
+        assert found[stopped_at(found)].healthy_step == 20_000
+
+
+def test_a_jump_that_is_small_or_heals_or_is_not_confirmed_stops_nothing():
+    assert not any(one.finding for one in behind_an_ema(0.2).values())
+    assert stopped_at(behind_an_ema(0.4, ends=22_500)) is None
+    found = behind_an_ema(0.4, shown=0)
+    assert stopped_at(found) is None and "does not confirm" in found[22_000].doubt
+    assert found[60_000].healthy_step == 60_000
+
+
+@pytest.mark.parametrize("ema_steps", [0, 1000])
+def test_a_steady_validation_wins_over_the_training_loss(ema_steps):
+    """Harder masks raise the training MSE sixfold."""
+    doubts = set()
+    for seed in range(20):
+        train = noisy(vae, lambda step: 30 - 7.8 * (step > 5000), 0.2, seed)
+        held_out = noisy(vae, lambda _: 30, 0.3, seed)
+        found = follow(held_out, train, steps=15_000, ema_steps=ema_steps)
+        assert stopped_at(found) is None, seed
+        doubts.add(found[8000].doubt)
+    assert "the validation is no worse" in doubts
+
+
+def test_a_collapse_after_harder_masks_is_still_rolled_back():
+    found = follow(lambda s: vae(30 - 12 * (s > 30_000)), lambda s: vae(30 - 7.8 * (s > 5000)))
+    assert stopped_at(found) == 33_000 and found[33_000].healthy_step == 30_000
+
+
+@pytest.mark.parametrize(
+    ("ratios", "warned"),
+    [
+        ([9, 0.6, 0.5, 0.5, 1.0, 1.0, 1.0], [500, 600]),
+        ([0.5, 1.0, 1.0], [100, 200]),
+        ([9, 0.6, 0.5, 0.5, 1.0, 0.5, 0.6], []),
+        ([9, 2.0, 0.9, 0.9, 1.1, 1.1, 1.1], []),
+        ([9, 1.1, 1.1, 0.5, 1.1, 1.1, 1.1], []),
+    ],
+    ids=["lost", "lost in fine-tuning", "a spike", "never learned", "one lucky validation"],
+)
+def test_a_lost_prediction_gets_a_warning_and_no_rollback(ratios, warned):
+    def held_out(step):
+        return vae(30) | {"prediction_ratio": ratios[step // 100]}
+
+    found = follow(held_out, steps=100 * (len(ratios) - 1), every=100)
+    assert [step for step, one in found.items() if "prediction_ratio is" in one.finding] == warned
+    assert stopped_at(found) is None and all(one.healthy_step == s for s, one in found.items())
+    assert not follow(held_out, steps=max(found), every=100, predicts=False)[max(found)].finding
 
 
 @pytest.mark.parametrize(
