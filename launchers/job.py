@@ -27,7 +27,7 @@ from launchers.slurm.nodes import (
     count_step_gpus,
     current_job,
     examine_nodes,
-    exclude,
+    excluding,
     failed_first,
     first_status,
     job_nodes,
@@ -273,9 +273,9 @@ def _may_try(run: Path, job: str, status: int, retries: int) -> bool:
 def _again(run: Path, job: str, status: int, *, without: Sequence[str] = ()) -> int:
     """Queue the job again, to run on other nodes than ``without``."""
     signal.signal(signal.SIGTERM, signal.SIG_IGN)  # Slurm sends it before nodes are excluded
-    patiently(lambda: requeue(job))
+    with excluding(job, without, run) if without else nullcontext():
+        patiently(lambda: requeue(job))
     if without:
-        exclude(job, without, run)  # Slurm refuses this for a running job
         _say(f"excluded {', '.join(without)}; to undo: scontrol update jobid={job} ExcNodeList=", 0)
     _say(f"{run}: queued again as job {job}", 0)
     signal.signal(signal.SIGTERM, signal.SIG_DFL)

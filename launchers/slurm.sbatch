@@ -53,16 +53,39 @@ set_up() {
         [ -z "${!pvvae_name+x}" ] || pvvae_given+=("$pvvae_name=${!pvvae_name}")
     done
     [[ -z $PVVAE_SITE || -f $PVVAE_SITE ]] || refuse "PVVAE_SITE: $PVVAE_SITE: no such file on $HOSTNAME"
-    local pvvae_site=${PVVAE_SITE:+$(sed '1s/^\xef\xbb\xbf//; s/\r$//' "$PVVAE_SITE")}
-    # A job is no login shell, so it may lack the function `module`.
-    if [[ $pvvae_site$PVVAE_SETUP == *module\ * ]] && ! command -v module >/dev/null; then . /etc/profile; fi
+    local pvvae_site=
+    [ -z "$PVVAE_SITE" ] || pvvae_site=$(text_of "$PVVAE_SITE") ||
+        refuse "PVVAE_SITE: $PVVAE_SITE: cannot be read on $HOSTNAME; check its permissions, and save it as UTF-8"
+    [[ $pvvae_site$PVVAE_SETUP != *module\ * ]] || find_modules
     run_lines "$PVVAE_SITE" "$pvvae_site"
     for pvvae_name in "${pvvae_given[@]}"; do export "${pvvae_name?}"; done # these win over the site's
     run_lines "PVVAE_SETUP or slurm.setup" "$PVVAE_SETUP"
 }
 
+text_of() { # a file, without its byte order mark
+    local start
+    LC_ALL=C IFS= read -r -n 2 start <"$1"
+    case $start in
+    $'\xff\xfe' | $'\xfe\xff') iconv -f UTF-16 -t UTF-8 "$1" ;;
+    *) LC_ALL=C sed '1s/^\xef\xbb\xbf//' "$1" ;;
+    esac
+} 2>/dev/null
+
+find_modules() { # a job is no login shell, so it may lack the function `module`
+    if command -v module >/dev/null || ! (. /etc/profile; command -v module) >/dev/null 2>&1; then return; fi
+    local pvvae_path=$PATH pvvae_folders pvvae_folder
+    . /etc/profile
+    # The profile may reset PATH. The user's folders stay first, and its new ones follow them.
+    IFS=: read -r -a pvvae_folders <<<"$PATH"
+    for pvvae_folder in "${pvvae_folders[@]}"; do
+        [[ :$pvvae_path: == *":$pvvae_folder:"* ]] || pvvae_path+=:$pvvae_folder
+    done
+    PATH=$pvvae_path
+}
+
 run_lines() {
-    local pvvae_origin=$1 pvvae_lines=$2 pvvae_folder=$PWD
+    local pvvae_origin=$1 pvvae_lines=${2//$'\r\n'/$'\n'} pvvae_folder=$PWD
+    pvvae_lines=${pvvae_lines//$'\r'/$'\n'}
     shift 2 # `source activate` would take them for its own arguments
     trap 'refuse "the set-up failed on $HOSTNAME at \`$BASH_COMMAND\`; correct $pvvae_origin"' ERR
     eval "$pvvae_lines"$'\n:'
@@ -184,11 +207,38 @@ container_words() { # sets `container` to the words between srun and a command; 
     container=("$program" exec --bind "$mounts" --pwd "$folder" "${options[@]}" "$PVVAE_IMAGE")
 }
 
+ask_for_driver() { # Pyxis adds the host's driver only if asked to, and fails if the node has none
+    if [[ ! -e /dev/nvidiactl && -z $SLURM_JOB_GPUS$SLURM_STEP_GPUS ]]; then
+        export NVIDIA_VISIBLE_DEVICES=void
+        return
+    fi
+    # A job inherits the value of the job that submitted it.
+    case $NVIDIA_VISIBLE_DEVICES in '' | void | none) NVIDIA_VISIBLE_DEVICES=all ;; esac
+    local name
+    for name in compute utility; do
+        [[ ,$NVIDIA_DRIVER_CAPABILITIES, =~ ,(all|$name), ]] ||
+            NVIDIA_DRIVER_CAPABILITIES+=${NVIDIA_DRIVER_CAPABILITIES:+,}$name
+    done
+    export NVIDIA_VISIBLE_DEVICES NVIDIA_DRIVER_CAPABILITIES
+}
+
+exclude_nodes() { # for a job that requeued itself, and was killed before it could exclude them
+    local job nodes
+    read -r job nodes <"$relay/exclude" && scontrol update "jobid=$job" "ExcNodeList=$nodes" &&
+        echo "pvvae: excluded $nodes; to undo: scontrol update jobid=$job ExcNodeList=" >&2
+}
+
 run_in_image() {
     local name process status first=()
     if uses_pyxis; then
         [ -n "$SLURMD_NODENAME" ] || refuse "PVVAE_IMAGE: Pyxis runs only in jobs; give this command to sbatch instead of bash"
-        first=(srun --nodes=1 --ntasks=1 "--nodelist=$SLURMD_NODENAME" --export=ALL)
+        ask_for_driver
+        first=(env)
+        # srun reads these as options, and those that a job has inherited may contradict its own.
+        for name in $(compgen -e); do
+            [[ ! $name =~ ^SLURM_(CPU_BIND|CPUS_PER_|EXPORT_ENV|GPU|MEM_|TRES_) ]] || first+=(-u "$name")
+        done
+        first+=(srun --nodes=1 --ntasks=1 "--nodelist=$SLURMD_NODENAME" --export=ALL)
         [ -z "$SLURM_CPUS_PER_TASK" ] || first+=("--cpus-per-task=$SLURM_CPUS_PER_TASK")
     fi
     relay=$(mktemp -d -t pvvae-relay-XXXXXX) || exit
@@ -214,6 +264,7 @@ run_in_image() {
     while kill -0 $process 2>/dev/null; do wait $process; done # a signal ends each wait
     wait $process
     status=$?
+    [ ! -e "$relay/exclude" ] || { trap '' TERM && exclude_nodes; }
     # The guard resubmits a command that was killed, but only if Slurm has seen the signal.
     if [[ $status == 137 && ${pvvae_words[0]} != launchers.job ]]; then rm -rf "$relay" && kill -KILL $$; fi
     exit $status

@@ -10,7 +10,8 @@ Begin with ``model.py``, which is the idea of the paper. The networks are in the
   ``latents.py`` reads its stored latents.
 - ``testing.py`` checks a user's network.
 - Single modules serve all of them, such as ``errors.py``, ``seeding.py``, ``files.py`` (atomic
-  writes), ``formats.py`` (version stamps), ``addresses.py`` (URLs) and ``accelerator.py`` (CUDA).
+  writes), ``formats.py`` (version stamps), ``addresses.py`` (URLs), ``accelerator.py`` (CUDA) and
+  ``allocation.py`` (the GPUs and the network that a job was given).
 
 Those are the core. ``workflows`` prepares data, plans, evaluates, compares and reports, and
 ``runs.py`` reads runs as data frames. The core imports neither.

@@ -25,8 +25,14 @@ def test_it_leaves_out_what_git_does_and_nothing_else() -> None:
 
 def test_its_command_is_that_of_the_environment_which_make_sets_up() -> None:
     assert said("ENTRYPOINT") == '["pvvae"]'
-    assert said("ENV") == f"PATH={said('WORKDIR')}/.venv/bin:$PATH"
+    assert f"ENV PATH={said('WORKDIR')}/.venv/bin:$PATH" in LINES
     assert "RUN make setup" in LINES
+
+
+def test_it_asks_for_the_hosts_driver_and_has_the_libraries_for_infiniband() -> None:
+    words = {word for line in LINES if not line.startswith("#") for word in line.split()}
+    assert {"NVIDIA_VISIBLE_DEVICES=all", "NVIDIA_DRIVER_CAPABILITIES=compute,utility"} <= words
+    assert {"libibverbs1", "ibverbs-providers"} <= words
 
 
 def test_it_has_the_python_that_the_project_needs_and_the_example_is_a_command() -> None:

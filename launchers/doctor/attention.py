@@ -3,9 +3,9 @@
 import importlib
 import importlib.metadata
 import importlib.util
-import shlex
 import subprocess
 from collections.abc import Callable, Iterator
+from contextlib import suppress
 from typing import Final
 
 import torch
@@ -13,7 +13,15 @@ from torch import Tensor
 
 from arch.interop.packages import load_for_xformers
 from arch.layers.attention import IntervalMask, Mask
-from arch.layers.attention.kernels import KERNELS, FlashKernel, Kernel, call_of, mark_of
+from arch.layers.attention.kernels import (
+    KERNELS,
+    FlashKernel,
+    Kernel,
+    awaits_verification,
+    call_of,
+    mark_of,
+    record_of,
+)
 from launchers.doctor.devices import has_usable_gpu
 from launchers.doctor.findings import Finding, Wanted, register_check
 from pvvae.accelerator import on_cpu
@@ -44,7 +52,7 @@ def attention(wanted: Wanted) -> Iterator[Finding]:
     """Compare each installed kernel with torch's own in double precision, on a small input."""
     load_for_xformers()
     for name, kernel in KERNELS.items():
-        if mark_of(name).exists() and is_installed(name):
+        if awaits_verification(name) and is_installed(name):
             yield first_verification(name)
             continue
         module = kernel.module if isinstance(kernel, FlashKernel) else _package(name)
@@ -98,16 +106,28 @@ def first_verification(name: str) -> Finding:
             right=False,
             advice=f"it stays unused, and training works without it; `pip uninstall {name}`",
         )
-    try:
-        mark_of(name).unlink(missing_ok=True)
-    except OSError as error:
-        return Finding(
-            name=title,
-            found=f"verified, but unused, since its mark cannot be deleted here: {error.strerror}",
-            right=False,
-            advice=f"run `rm {shlex.quote(str(mark_of(name)))}` on a login node",
-        )
-    return Finding(name=title, found="verified on this GPU, and used from now on")
+    return allow_use(name) or Finding(
+        name=title, found="verified on this GPU, and used from now on"
+    )
+
+
+def allow_use(name: str) -> Finding | None:
+    """Let networks use a verified kernel. Returns a finding if that cannot be recorded."""
+    # An image is read-only, or forgets its changes, so the record is needed even without the mark.
+    with suppress(OSError):
+        record = record_of(name)
+        record.parent.mkdir(parents=True, exist_ok=True)
+        record.touch()
+    with suppress(OSError):
+        mark_of(name).unlink()
+    if not awaits_verification(name):
+        return None
+    return Finding(
+        name=f"attention: {name}",
+        found=f"verified, but unused, since {record_of(name)} cannot be written",
+        right=False,
+        advice="set PVVAE_CACHE to a folder that jobs can write",
+    )
 
 
 def computes(name: str, kernel: Kernel) -> Finding:

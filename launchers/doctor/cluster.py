@@ -3,26 +3,34 @@
 import resource
 import shutil
 from collections.abc import Iterator
-from pathlib import Path
 
 import torch
 
 from launchers.doctor.findings import Finding, Wanted, in_bytes, register_check
 from launchers.slurm.client import configuration, default_partition, requeues_by_default
+from pvvae.allocation import (
+    ADAPTERS,
+    VERBS_REMEDY,
+    declines_infiniband,
+    infiniband_ports,
+    unused_infiniband,
+)
 from pvvae.errors import ConfigError
 
-ADAPTERS = Path("/sys/class/infiniband")
 LOCKED = 2**30
 """Bytes of locked memory that count as enough for NCCL. Ours: defaults are 64 KiB to 64 MiB."""
 
 
 @register_check("infiniband")
 def infiniband(wanted: Wanted) -> Iterator[Finding]:
-    """Check a GPU node's InfiniBand ports and locked memory. Only multi-node runs can fail this."""
+    """Check a GPU node's InfiniBand ports, library and locked memory. Only several nodes fail."""
     if not torch.cuda.is_available():
         return
-    ports = sorted(ADAPTERS.glob("*/ports/*"))
-    active = [port for port in ports if "ACTIVE" in (port / "state").read_text()]
+    if declines_infiniband():
+        yield Finding(name="infiniband", found="NCCL has been told to use TCP", right=None)
+        return
+    ports = infiniband_ports(ADAPTERS)
+    active = sum(ports)
     fault = False if wanted.nodes > 1 else None
     if not active:
         yield Finding(
@@ -32,7 +40,10 @@ def infiniband(wanted: Wanted) -> Iterator[Finding]:
             advice="between nodes NCCL will use TCP, which is slower",
         )
         return
-    yield Finding(name="infiniband", found=f"{len(active)} of {len(ports)} ports are active")
+    if unused := unused_infiniband(ADAPTERS):
+        yield Finding(name="infiniband", found=unused, right=fault, advice=VERBS_REMEDY)
+    else:
+        yield Finding(name="infiniband", found=f"{active} of {len(ports)} ports are active")
     limit = resource.getrlimit(resource.RLIMIT_MEMLOCK)[0]
     found = "unlimited" if limit == resource.RLIM_INFINITY else in_bytes(limit)
     if limit == resource.RLIM_INFINITY or limit >= LOCKED:

@@ -7,6 +7,7 @@ from collections.abc import Iterator, Mapping
 
 from launchers.doctor.findings import Finding, Wanted, in_bytes, register_check
 from pvvae.accelerator import SOUND_CUDNN, VISIBLE, driver_error_line, old_driver_line, pip_command
+from pvvae.allocation import DRIVER_REMEDY, missing_driver
 
 SMI = "nvidia-smi"
 NONE_FOUND = "No devices were found"
@@ -177,17 +178,8 @@ def judge(
             advice="ask who runs the machine; `nvidia-smi` must list its GPUs",
         )
         return
-    if not listed and IN_JOB not in environment and shutil.which("sbatch"):
-        found = "none on this machine; `--slurm` checks that of the GPU nodes before it submits"
-        yield Finding(name="driver", found=found, right=None)
-        return
     if not listed:
-        yield Finding(
-            name="driver",
-            found="no NVIDIA driver: everything runs on the CPU",
-            right=None,
-            advice="size=overfit and size=mini need no GPU, but size=small and larger do",
-        )
+        yield _without_smi(seen, environment)
         return
     yield Finding(name="driver", found=f"{len(listed)} GPUs: {listed[0]}")
     if built is None:
@@ -211,6 +203,25 @@ def judge(
         found=f"torch for CUDA {built} sees {seen} GPUs ({shown}); so will processes it starts",
         right=right,
         advice="" if right else certain or (old if word is None else other + old),
+    )
+
+
+def _without_smi(seen: int, environment: Mapping[str, str]) -> Finding:
+    """The finding about the driver of a machine or a container that has no nvidia-smi."""
+    if seen:
+        return Finding(name="driver", found=f"torch sees {seen} GPUs, though there is no {SMI}")
+    if fault := missing_driver(environment):
+        # A job excludes a node for its driver, but an image would lack it on every node.
+        name = "GPUs" if environment.get("PVVAE_IMAGE") else "driver"
+        return Finding(name=name, found=fault, right=False, advice=DRIVER_REMEDY)
+    if IN_JOB not in environment and shutil.which("sbatch"):
+        found = "none on this machine; `--slurm` checks that of the GPU nodes before it submits"
+        return Finding(name="driver", found=found, right=None)
+    return Finding(
+        name="driver",
+        found="no NVIDIA driver: everything runs on the CPU",
+        right=None,
+        advice="size=overfit and size=mini need no GPU, but size=small and larger do",
     )
 
 

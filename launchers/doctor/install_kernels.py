@@ -19,12 +19,13 @@ from arch.layers.attention.kernels import (
     FLASH2,
     FLASH4,
     KERNELS,
+    awaits_verification,
     capability,
     installation_fault,
     is_older,
     mark_of,
 )
-from launchers.doctor.attention import OTHER_GPU, computes, is_installed
+from launchers.doctor.attention import OTHER_GPU, allow_use, computes, is_installed
 from launchers.doctor.devices import has_usable_gpu
 from launchers.doctor.examine import line
 from launchers.doctor.findings import Finding
@@ -175,12 +176,11 @@ def _install(name: str, *, major: int, is_here: bool) -> Finding:
             return failed("pip has replaced cuDNN", f"run `pip install {cudnn[0]}`")
     if not is_here:
         later = "installed, and unused until it is verified on a GPU"
-        if not mark_of(name).exists():
+        if not awaits_verification(name):
             return Finding(name=name, found="installed already")
         return Finding(name=name, found=later, advice="every Slurm job does that before it starts")
     if _run("pvvae.launch", __name__, name):  # a new process: a faulty kernel may crash it
-        mark_of(name).unlink(missing_ok=True)
-        return Finding(name=name, found="installed and verified")
+        return allow_use(name) or Finding(name=name, found="installed and verified")
     # Left in place, it would be chosen by `attention_backend: auto`.
     if new and _run("pip", "uninstall", "--yes", name):
         return failed("failed verification and was removed again")

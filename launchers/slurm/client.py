@@ -144,7 +144,8 @@ def time_limits(partitions: str) -> list[str]:
 
 
 def _of_partition(name: str, *options: str) -> list[str]:
-    rows = _rows(1, "sinfo", "--all", "--noheader", *options, f"--partition={name}")
+    # Naming a partition shows it even if it is hidden, and sinfo refuses --all beside the name.
+    rows = _rows(1, "sinfo", "--noheader", *options, f"--partition={name}")
     return [word for (line,) in rows for word in line.split()]
 
 

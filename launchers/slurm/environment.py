@@ -9,7 +9,8 @@ import os
 import shlex
 import shutil
 import sys
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import contextmanager
 from pathlib import Path
 from typing import Any
 
@@ -29,6 +30,13 @@ SETTINGS = {
 PYTHON, DEFAULT_PYTHON = "PVVAE_PYTHON", "PVVAE_DEFAULT_PYTHON"
 RELAY = "PVVAE_RELAY"
 """Inside an image, the variable that names the folder through which Slurm's commands are given."""
+REQUESTS = (
+    *("SLURM_CPU_BIND", "SLURM_CPUS_PER_", "SLURM_EXPORT_ENV"),
+    *("SLURM_GPU", "SLURM_MEM_", "SLURM_TRES_"),
+)
+"""Prefixes of the variables that srun reads as options. A job that another job submitted inherits
+that one's variables, which contradict its own. Without them, a step gets all of its job's
+resources. The batch script has the same list."""
 
 
 def environment_variables(slurm: Mapping[str, Any]) -> dict[str, str]:
@@ -115,3 +123,17 @@ def container_words() -> list[str]:
     if RELAY not in os.environ:
         return []
     return os.fsdecode(Path(os.environ[RELAY], "step").read_bytes()).split("\0")[:-1]
+
+
+@contextmanager
+def exclusion_left_to_host(job: str, nodes: str) -> Iterator[None]:
+    """If this process is killed in an image during the block, its host excludes the nodes."""
+    if RELAY not in os.environ:
+        yield
+        return
+    note = Path(os.environ[RELAY], "exclude")
+    note.write_text(f"{job} {nodes}\n")
+    try:
+        yield
+    finally:
+        note.unlink(missing_ok=True)

@@ -7,8 +7,8 @@ import socket
 import subprocess
 import sys
 from collections import Counter
-from collections.abc import Iterable, Mapping, Sequence
-from contextlib import suppress
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import Any
 
@@ -22,9 +22,10 @@ from launchers.slurm.client import (
     patiently,
     told,
 )
-from launchers.slurm.environment import container_words
+from launchers.slurm.environment import REQUESTS, container_words, exclusion_left_to_host
 from launchers.slurm.queue import DESK
 from pvvae.accelerator import GIVEN, VISIBLE, settle_accelerator
+from pvvae.allocation import HIDDEN
 from pvvae.config.reading import read_json
 from pvvae.denoiser.config import DenoiserTrainingConfig
 from pvvae.errors import ConfigError, one_line
@@ -66,13 +67,6 @@ RATES = ("read rate", "write rate")
 """The doctor's checks that never exclude a node, since they depend on the load on the disk."""
 NOTED = ("cudnn",)
 """The doctor's checks whose advice a job prints even if they find no fault."""
-REQUESTS = (
-    *("SLURM_CPU_BIND", "SLURM_CPUS_PER_", "SLURM_EXPORT_ENV"),
-    *("SLURM_GPU", "SLURM_MEM_", "SLURM_TRES_"),
-)
-"""Prefixes of the variables that srun reads as options. A job that another job submitted inherits
-that one's variables, which contradict its own. Without them, a step gets all of its job's
-resources."""
 PORTS = range(20_000, 32_000)
 """The rendezvous ports, of which a job's id chooses one. Linux gives ports from 32,768 on to
 outgoing connections, so those may be taken."""
@@ -119,9 +113,14 @@ def launch_command(
     # The batch half runs on the first node, which is where rank 0 will be.
     where += ["--master_addr", socket.gethostname(), "--master_port", str(port)]
     stage = ["--module", "pvvae.launch", "stages", str(path), *overrides]
-    # srun would show the GPUs again that were hidden from this process.
-    script = f"export {VISIBLE}=\n{LAUNCH}" if os.environ.get(VISIBLE) == "" else LAUNCH
-    return [*srun_words(nodes), "bash", "-c", script, sys.executable, *where, *stage]
+    return [*srun_words(nodes), *_script_words(LAUNCH), *where, *stage]
+
+
+def _script_words(script: str) -> list[str]:
+    """The command for one of our scripts on a node, which gets this Python as ``$0``."""
+    if os.environ.get(VISIBLE) in HIDDEN:  # srun would show the GPUs again
+        script = f"export {VISIBLE}=\n{script}"
+    return ["bash", "-c", script, sys.executable]
 
 
 def node_environment(run: Path) -> dict[str, str]:
@@ -162,7 +161,7 @@ def examine_nodes(
     folder.mkdir(parents=True, exist_ok=True)
     for path in folder.glob("*.json"):
         path.unlink()
-    command = [*srun, "bash", "-c", EXAMINE, sys.executable, *words]
+    command = [*srun, *_script_words(EXAMINE), *words]
     process = start_step(command, environment)
     late = False
     try:
@@ -266,17 +265,23 @@ def others_suffice(run: Path, nodes: Sequence[str]) -> bool:
     return len(left) >= (asked.get("node") or len(job_nodes()))
 
 
-def exclude(job: str, nodes: Sequence[str], run: Path) -> None:
-    """Add these nodes to those that a pending job excludes.
+@contextmanager
+def excluding(job: str, nodes: Sequence[str], run: Path) -> Iterator[None]:
+    """Exclude these nodes after a block that requeues the job; Slurm refuses it while a job runs.
+
+    Under Pyxis this process runs in a step, which the requeueing kills at once. The batch script
+    outlives it, and then gives the command that was left for it.
 
     Raises:
         ConfigError: if Slurm refuses.
     """
+    before = patiently(lambda: job_fields(job)).get("ExcNodeList", "")
+    names = ",".join([*([] if before in ("", "(null)") else [before]), *nodes])
     with (run / DESK / "avoided").open("a") as file:  # first, so that a refusal is not retried
         file.writelines(f"{node}\n" for node in nodes)
-    before = job_fields(job).get("ExcNodeList", "")
-    names = [*([] if before in ("", "(null)") else [before]), *nodes]
-    told(["scontrol", "update", f"jobid={job}", f"ExcNodeList={','.join(names)}"])
+    with exclusion_left_to_host(job, names):
+        yield
+        told(["scontrol", "update", f"jobid={job}", f"ExcNodeList={names}"])
 
 
 def _read(path: Path, *, late: bool = False) -> list[dict[str, Any]]:
@@ -380,7 +385,7 @@ def processes_per_node() -> int:
     planned, given = os.environ.get(PROCESSES, ""), os.environ.get(ON_NODE, "")
     if planned and not (planned.isdecimal() and int(planned)):
         raise ConfigError(f"{PROCESSES}: must be a positive number, got {planned!r}")
-    gpus = int(given) if given.isdecimal() and os.environ.get(VISIBLE) != "" else 0
+    gpus = int(given) if given.isdecimal() and os.environ.get(VISIBLE) not in HIDDEN else 0
     return min(filter(None, (int(planned or 0), gpus)), default=1)
 
 

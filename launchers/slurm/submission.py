@@ -20,7 +20,7 @@ from pathlib import Path
 
 from launchers.closing import counted
 from launchers.slurm.client import PAUSE, listed, patiently, requeue, told
-from launchers.slurm.environment import PYTHON, chosen_settings, wrapped
+from launchers.slurm.environment import PYTHON, REQUESTS, chosen_settings, wrapped
 from launchers.slurm.queue import (
     NOTES,
     Queued,
@@ -85,8 +85,11 @@ def submitted(
     Raises:
         ConfigError: if Slurm refuses the job, or does not answer.
     """
-    # A login node usually has no GPU, so its choice of accelerator must not reach the job.
-    environment = {k: v for k, v in os.environ.items() if k != CHOSEN}
+    # A login node usually has no GPU, so its choice of accelerator must not reach the job. Nor
+    # must the requests of a job that submits this one.
+    environment = {
+        k: v for k, v in os.environ.items() if not (k == CHOSEN or k.startswith(REQUESTS))
+    }
     environment |= {**record.get("variables", {}), **(variables or {})}
     tries = 0
     while True:

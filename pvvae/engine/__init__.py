@@ -7,6 +7,7 @@ Begin with ``Engine`` in ``engine.py``: one network with its optimizer and EMA, 
   ``auto_rate.py`` derives a learning rate from a network's width, and ``own_rate.py`` decides
   the rate of an optimizer that replaces another.
 - ``processes.py`` starts the process group, and ``sequence_parallel.py`` splits a clip's tokens.
+- ``observers.py`` makes the logs, profiles and monitors of a user's DeepSpeed config work.
 - ``buffers.py`` looks after layers with state, and after the network's mode in validation.
 - ``segments.py`` applies activation checkpointing and ``torch.compile``.
 - ``sharding.py``, ``gradients.py`` and ``probing.py`` give access to ZeRO's weights and gradients.

@@ -14,6 +14,7 @@ from torch import Tensor, nn
 from pvvae import distributed
 from pvvae.engine.buffers import TrainingState, hold_state_in_buffers
 from pvvae.engine.gradients import Gradients, OrderedReduction
+from pvvae.engine.observers import report_communication, with_own_outputs
 from pvvae.engine.processes import deepspeed_engine
 from pvvae.engine.segments import channels_first, compile_segments, leave_hooks_out, recompute
 from pvvae.engine.settings import (
@@ -45,6 +46,7 @@ class Engine:
         accumulation: int,
         sp_size: int = 1,
         frozen: nn.Module | None = None,
+        name: str | None = None,
     ) -> None:
         """Shard ``network``; only parameters that require gradients now are trained.
 
@@ -55,6 +57,7 @@ class Engine:
             accumulation: backward passes per step on this process.
             sp_size: the number of processes that share each clip.
             frozen: a part of the network that does not train, and runs in evaluation mode.
+            name: for a run's second engine, the word that sets its logs and profiles apart.
 
         Raises:
             ConfigError: if the GPU lacks the precision, or a layer's state cannot be saved.
@@ -69,6 +72,8 @@ class Engine:
             accumulation=accumulation,
             on_cpu=not torch.cuda.is_available(),
         )
+        if name is not None:
+            settings = with_own_outputs(settings, name)
         self.config = config
         self._settings = deepcopy(settings)  # DeepSpeed removes some as it reads them
         self.trained = sum(p.numel() for p in trainable)
@@ -81,6 +86,7 @@ class Engine:
         in_order = OrderedReduction(network)
         self._frozen = _frozen_weights(network) if distributed.is_main() else {}
         self._engine = deepspeed_engine(network, trainable, settings)
+        self._engine.begin_reporting(name)
         self._optimizer = self._engine.optimizer
         # ZeRO 0 clips in _step, where the norm is known; DeepSpeed would compute it again.
         self._engine.clip_fp32_gradients = lambda: None
@@ -245,6 +251,7 @@ class Engine:
         adds frozen parameters and buffers. Nothing is gathered. A collective call.
         """
         self.state.say_if_apart()
+        report_communication()
         kept = dict(self._kept())
         fragments = [
             Fragment(p.name, p.start, {k: p.of(flats).cpu().clone() for k, flats in kept.items()})
@@ -275,6 +282,7 @@ class Engine:
             buffers[name].copy_(value)
         self.state.begin_step()
         self._sharding.steps = self._updates = saved.steps
+        self._engine.count_from(saved.steps)
         self._sharding.copy_to_compute_weights()
 
     def _kept(self) -> Iterator[tuple[str, list[Tensor]]]:

@@ -4,6 +4,7 @@ import datetime
 import importlib
 import logging
 import os
+import socket
 import warnings
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager, nullcontext
@@ -15,15 +16,16 @@ import torch.distributed as dist
 from deepspeed.runtime import compiler
 from deepspeed.runtime.config import DeepSpeedConfig
 from deepspeed.runtime.constants import BFLOAT16
-from deepspeed.runtime.engine import DeepSpeedEngine
 from deepspeed.runtime.zero.config import ZERO_OPTIMIZATION
 from deepspeed.utils import groups
 from torch import nn
 from torch._C._distributed_c10d import HashStore
 
-from pvvae import distributed
+from pvvae import allocation, distributed
 from pvvae.accelerator import VISIBLE, on_cpu, refusing_old_driver
+from pvvae.allocation import NO_GPU
 from pvvae.distributed import device
+from pvvae.engine.observers import ObservedEngine
 from pvvae.engine.settings import EngineConfig, OptimizerConfig, deepspeed_settings
 from pvvae.errors import ConfigError
 from pvvae.run.processes import follow_lifeline
@@ -31,7 +33,7 @@ from pvvae.run.processes import follow_lifeline
 # --- DeepSpeed's engine
 
 
-class ReducingEngine(DeepSpeedEngine):  # type: ignore[misc]
+class ReducingEngine(ObservedEngine):
     """Sends each gradient shard only to its owner, also for ZeRO 1 in bf16 (DeepSpeed 0.19.8)."""
 
     def _do_optimizer_sanity_check(self, basic_optimizer: Any) -> str | None:
@@ -123,10 +125,6 @@ def collective_timeout() -> datetime.timedelta:
     return _timeout
 
 
-NO_GPU = ("", "-1", "NoDevFiles")
-"""Values of CUDA_VISIBLE_DEVICES that select no GPU. Slurm sets the last one."""
-
-
 def start(*, longest_step: float | None = None) -> None:
     """Join the process group that the launcher set up, or form a group of one without a launcher.
 
@@ -135,11 +133,13 @@ def start(*, longest_step: float | None = None) -> None:
 
     Raises:
         ConfigError: if this process was given GPUs and torch sees none, or cannot use them
-            because the driver is too old.
+            because the driver is too old; or if a group on several nodes could not use their
+            InfiniBand ports.
         RuntimeError: from torch, if the other processes cannot be reached.
     """
     follow_lifeline()
     _check_gpus()
+    _check_network()
     logging.getLogger("DeepSpeed").setLevel(logging.ERROR)
     # DeepSpeed calls collectives by names that torch has renamed; users cannot change that.
     warnings.filterwarnings("ignore", category=FutureWarning, module=r"torch\.distributed")
@@ -154,7 +154,7 @@ def start(*, longest_step: float | None = None) -> None:
     if torch.cuda.is_available():
         with refusing_old_driver():
             torch.cuda.set_device(distributed.device())
-    if "RANK" in os.environ:
+    if "RANK" in os.environ and "WORLD_SIZE" in os.environ:  # Pyxis may set only the first
         dist.init_process_group(backend, timeout=_timeout)
     else:
         os.environ["LOCAL_RANK"] = "0"  # DeepSpeed requires it even without a launcher
@@ -166,17 +166,30 @@ def start(*, longest_step: float | None = None) -> None:
 
 
 def _check_gpus() -> None:
-    """Fail instead of silently using the CPU. Usually the driver is too old for torch's CUDA."""
-    given = os.environ.get(VISIBLE)
-    if given in NO_GPU or on_cpu() or torch.cuda.is_available():
+    """Fail instead of silently using the CPU. Usually the driver is missing or too old."""
+    given, of_job = os.environ.get(VISIBLE), allocation.gpus_of_job(os.environ)
+    if (given in NO_GPU and not of_job) or torch.cuda.is_available():
         return
-    if given is None and not torch.cuda.device_count():  # counted by the driver, even an old one
+    if on_cpu():
+        if fault := allocation.missing_driver(os.environ):
+            raise ConfigError(f"{fault}; {allocation.DRIVER_REMEDY}")
         return
-    where, whose = ("", "this machine's") if given is None else (f"{VISIBLE}={given}: ", "these")
+    shown = of_job if given is None else f"{VISIBLE}={given}"
+    if shown is None and not torch.cuda.device_count():  # counted by the driver, even an old one
+        return
+    where, whose = ("", "this machine's") if shown is None else (f"{shown}: ", "these")
     raise ConfigError(
         f"{where}torch (for CUDA {torch.version.cuda}) sees none of {whose} GPUs; "
         f"`pvvae doctor` says why, and with {VISIBLE}= the CPU is used"
     )
+
+
+def _check_network() -> None:
+    """Fail instead of silently sending gradients over TCP, where the nodes have InfiniBand."""
+    if not (torch.cuda.is_available() and allocation.spans_nodes(os.environ)):
+        return
+    if fault := allocation.unused_infiniband(allocation.ADAPTERS):
+        raise ConfigError(f"{socket.gethostname()}: {fault}; {allocation.VERBS_REMEDY}")
 
 
 def pretend(processes: int) -> None:

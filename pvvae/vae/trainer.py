@@ -332,6 +332,7 @@ class VAETrainer:
             optimizer=self.config.discriminator_optimizer,
             accumulation=len(self.micro_batches),
             sp_size=self.config.sequence_parallel,
+            name="discriminator",
         )
         trainer = DiscriminatorTrainer(engine, self.config.objective)
         if self.config.init_run is not None and self.config.objective.weight_lecam:

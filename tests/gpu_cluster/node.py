@@ -14,11 +14,14 @@ from pathlib import Path
 
 import torch
 
+from pvvae import allocation
 from tests.support.simulated_gpu import Machine
 
 CLUSTER = "SIMULATION_FOLDER"
 """Variable that names the cluster's folder."""
 SETTINGS, VIOLATIONS, TAKEN = "site.json", "violations", "taken"
+ADAPTERS, DRIVER = "infiniband", "node/nvidia-smi"
+"""A test may add ports to this folder, and take the nodes' driver away by deleting this file."""
 HOST = socket.gethostname()
 NEWEST_CUDA = {"535": 12020, "580": 13000}
 """By the driver's version."""
@@ -43,6 +46,8 @@ class Node(Machine):
         scope = "STEP" if "SLURM_STEP_ID" in os.environ else "JOB"
         self._given = _numbers(os.environ.get(f"SLURM_{scope}_GPUS", ""))
         torch.version.cuda = self._site["torch_cuda"]
+        allocation.ADAPTERS = self._folder / ADAPTERS
+        allocation.VERBS = ("libibverbs-of-the-simulation.so",)  # which no node has
         if self._name is None:
             return
         os.environ["PATH"] = f"{self._folder / 'node'}{os.pathsep}{os.environ['PATH']}"
@@ -80,7 +85,7 @@ class Node(Machine):
             file.write(f"{os.environ['SLURM_JOB_NAME']}|{self._name}|{gpu}|{os.getpid()}\n")
 
     def _visible(self):
-        if self._site is None or self._name is None:
+        if self._site is None or self._name is None or not (self._folder / DRIVER).exists():
             return []
         named = os.environ.get("CUDA_VISIBLE_DEVICES")
         gpus = range(self._site["gpus"])

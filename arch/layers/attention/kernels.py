@@ -1,5 +1,6 @@
 """The attention kernels, and the choice of one for each call; networks call :func:`attention`."""
 
+import hashlib
 import importlib
 import importlib.metadata
 import os
@@ -116,9 +117,33 @@ UNVERIFIED = "has not been verified on a GPU; `pvvae doctor` on a GPU node does 
 def mark_of(name: str) -> Path:
     """The file that marks a kernel which was installed without a GPU, and is not yet verified.
 
-    No network uses a marked kernel. The file is deleted with the environment.
+    No network uses a marked kernel without a record. The file is deleted with the environment.
     """
     return Path(sys.prefix, f"pvvae-unverified-{name}")
+
+
+def record_of(name: str) -> Path:
+    """The file in the user's cache that overrules a mark, which an image cannot lose for good.
+
+    Its name depends on the mark and on the packages, so a new installation is verified again.
+
+    Raises:
+        OSError: if the kernel has no mark.
+    """
+    mark = mark_of(name)
+    packages = (one.version for one in importlib.metadata.distributions(name=name))
+    installation = f"{mark} {int(mark.stat().st_mtime)} {torch.__version__} {sorted(packages)}"
+    cache = os.environ.get("PVVAE_CACHE") or os.path.expanduser("~/.cache/pvvae")
+    digest = hashlib.sha256(os.fsencode(installation)).hexdigest()[:16]
+    return Path(cache, "verified", f"{name}-{digest}")
+
+
+def awaits_verification(name: str) -> bool:
+    """Whether a kernel is marked as unverified now, and no record overrules that."""
+    try:
+        return not os.path.exists(record_of(name))
+    except OSError:
+        return False
 
 
 @constant
@@ -493,7 +518,7 @@ def in_batches(
     if len(q) <= limit:
         return kernel(q, k, v, mask)
     masks = (_rows(mask, slice(start, start + limit)) for start in range(0, len(q), limit))
-    parts = zip(q.split(limit), k.split(limit), v.split(limit), masks, strict=True)
+    parts = zip(*(torch.split(x, limit) for x in (q, k, v)), masks, strict=True)
     return torch.cat([kernel(*part) for part in parts])
 
 

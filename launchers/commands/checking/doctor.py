@@ -264,7 +264,7 @@ def _wanted(arguments: argparse.Namespace) -> "Wanted":
 
     run, processes = arguments.run, arguments.processes
     if arguments.config is None:
-        return Wanted(run=run or RUNS, processes=processes)
+        return Wanted(run=run or RUNS, processes=processes, nodes=arguments.nodes)
     from launchers.doctor.config_requirements import wanted_by, with_plan
     from launchers.doctor.devices import processes_here
     from launchers.planned_items import clip_encoder

@@ -7,6 +7,7 @@ import torch
 
 from launchers.doctor import cluster
 from launchers.doctor.findings import Wanted
+from pvvae import allocation
 
 
 @pytest.mark.parametrize(
@@ -24,6 +25,7 @@ def test_several_nodes_need_a_port_and_memory(state, limit, nodes, right, tmp_pa
         (tmp_path / "mlx5_0/ports/1").mkdir(parents=True)
         (tmp_path / "mlx5_0/ports/1/state").write_text(state)
     monkeypatch.setattr(cluster, "ADAPTERS", tmp_path)
+    monkeypatch.setattr(allocation, "verbs_fault", lambda: None)
     monkeypatch.setattr(torch.cuda, "is_available", lambda: True)
     monkeypatch.setattr(resource, "getrlimit", lambda kind: (limit, limit))
     assert [found.right for found in cluster.infiniband(Wanted(nodes=nodes))] == right

@@ -1,7 +1,10 @@
 """Which packages are installed for a GPU, with a stand-in for pip and the verification."""
 
+import os
 import subprocess
 import sys
+from pathlib import Path
+from unittest import mock
 
 import pytest
 import torch
@@ -19,6 +22,7 @@ from tests.support.processes import ROOT
 @pytest.fixture
 def install(monkeypatch, tmp_path):
     monkeypatch.setattr(sys, "prefix", str(tmp_path))
+    monkeypatch.setenv("PVVAE_CACHE", str(tmp_path / "cache"))
     monkeypatch.setattr(client, "told", lambda *_, **__: "")
 
     def run(major, *names, verifies=True, nvcc="13", installed=(), sound=True, release="2.13.0"):
@@ -169,6 +173,24 @@ def test_no_network_uses_a_kernel_until_a_gpus_doctor_has_verified_it(
     monkeypatch.setattr(attention, "has_usable_gpu", lambda: True)
     monkeypatch.setattr(attention.subprocess, "run", lambda *_, **__: ended)
     assert (found().right, chosen()) == (right, used)
+
+
+@pytest.mark.parametrize("error", [OSError(30, "Read-only file system"), None])
+def test_a_kernel_in_an_image_is_used_once_it_has_been_verified(install, error, monkeypatch):
+    """Without an error, the image takes the deletion, and has forgotten it in the next step."""
+    name = "flash-attn-4"
+    install(None, "--device", "h800")
+    monkeypatch.setattr(Path, "unlink", mock.Mock(side_effect=error))
+    monkeypatch.setattr(attention, "has_usable_gpu", lambda: True)
+    monkeypatch.setattr(subprocess, "run", lambda *_, **__: subprocess.CompletedProcess([], 0))
+    assert attention.first_verification(name).right is True
+    assert kernels.mark_of(name).exists() and not kernels.awaits_verification(name)
+
+    os.utime(kernels.mark_of(name), (1000, 1000))  # another image
+    assert kernels.awaits_verification(name)
+    monkeypatch.setenv("PVVAE_CACHE", str(kernels.mark_of(name)))  # no folder
+    found = attention.first_verification(name)
+    assert found.right is False and "PVVAE_CACHE" in found.advice
 
 
 def test_a_cudnn_that_pip_has_downgraded_is_restored(install, monkeypatch):

@@ -13,15 +13,17 @@ from pathlib import Path
 import pytest
 
 from launchers.slurm import batches
-from launchers.slurm.environment import SCRIPT, environment_variables
+from launchers.slurm.environment import REQUESTS, SCRIPT, environment_variables
 from pvvae.errors import ConfigError
 from tests.launchers.pipelines.pipelines import pipeline_of, prepare
 from tests.launchers.slurm.fake_slurm import fake  # noqa: F401
 
 PROGRAMS = {
     "apptainer": 'while [ "$1" != a.sif ]; do shift; done; shift; exec "$@"',
-    "srun": 'echo "$*" >> steps; while [[ $1 == -* ]]; do shift; done; SLURM_STEP_ID=0 exec "$@"',
+    "srun": 'echo "$*" >> steps; env > asked; '
+    'while [[ $1 == -* ]]; do shift; done; SLURM_STEP_ID=0 exec "$@"',
     "sbatch": 'printf "<%s>" "$@" "$PVVAE_NEW" "$SLURM_OLD" "$PVVAE_RELAY"; echo no >&2; exit 3',
+    "scontrol": 'echo "$*" >> controls',
     "python3": 'echo "$LOADED $*"',
 }
 PROBE = """
@@ -47,26 +49,42 @@ def job(tmp_path, monkeypatch):
         Path(name).chmod(0o755)
     Path("a.sif").touch()
 
-    def run(*words, **settings):
+    def run(*words, script=SCRIPT, shell=None, **settings):
         variables = {f"PVVAE_{key.upper()}": value for key, value in settings.items()}
         variables |= {
             "PATH": f"{tmp_path}:/usr/bin:/bin",
             "SLURMD_NODENAME": "n1",
             "SLURM_OLD": "x",
+            "PYTHONPATH": str(SCRIPT.parents[1]),
         }
+        variables |= shell or {}
         done = subprocess.run(
-            ["bash", SCRIPT, *words], env=variables, capture_output=True, text=True, input=""
+            ["bash", script, *words], env=variables, capture_output=True, text=True, input=""
         )
         return done.returncode, done.stdout + done.stderr
 
     return run
 
 
-@pytest.mark.parametrize(("encoding", "end"), [("utf-8", "\n"), ("utf-8-sig", "\r\n")])
-def test_a_sites_file_runs_first_and_the_users_settings_win(job, encoding, end):
-    lines = ["set -eu", "export LOADED=site", "PVVAE_IMAGE=gone.sif", "[ -d x ] && cd x"]
+@pytest.mark.parametrize("language", ["C", "C.UTF-8"])
+@pytest.mark.parametrize("end", ["\n", "\r\n", "\r"])
+@pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16", "latin-1"])
+def test_a_sites_file_runs_first_and_the_users_settings_win(job, encoding, end, language):
+    lines = [
+        "# für alle",
+        "set -eu",
+        "export LOADED=site",
+        "PVVAE_IMAGE=gone.sif",
+        "[ -d x ] && cd x",
+    ]
     Path("site.sh").write_text(end.join(lines), encoding)
-    said = job("a.yaml", site="site.sh", image="", setup="LOADED+=,own")
+    said = job(
+        "a.yaml",
+        site="site.sh",
+        image="",
+        setup=f"# own{end}LOADED+=,own{end}",
+        shell={"LANG": language},
+    )
     assert said == (0, "site,own -m pvvae.launch launchers.job a.yaml\n")
     assert job("--pvvae", "study", "slurm.site=site.sh", "slurm.image=a.sif")[0] == 0
 
@@ -97,6 +115,61 @@ def test_commands_variables_and_signals_pass_between_the_host_and_the_image(job,
         assert step.startswith(f"{here}/apptainer exec --bind {mounts} --pwd {here} ")
     else:
         assert f"--container-image=example#torch:1 --container-mounts={mounts} " in step
+
+
+@pytest.mark.parametrize("has_modules", [False, True])
+def test_looking_for_modules_keeps_the_users_path(job, has_modules):
+    modules = "module() { export LOADED=$2; }; PATH=/opt/lmod:$PATH" if has_modules else ""
+    Path("profile").write_text(f"PATH=/bin:/usr/bin\n{modules}")
+    Path("job.sh").write_text(SCRIPT.read_text().replace("/etc/profile", "./profile"))
+    setup = "module load cuda" if has_modules else "echo no module here >/dev/null"
+    status, said = job("a.yaml", script="job.sh", setup=f"{setup}; echo $PATH")
+    path, program = said.splitlines()
+    assert (status, path) == (0, f"{Path.cwd()}:/usr/bin:/bin" + ":/opt/lmod" * has_modules)
+    assert program.startswith("cuda -m" if has_modules else " -m")
+
+
+def first_step(job, shell):
+    """The variables that srun gets for the step in which Pyxis runs a job."""
+    assert job("a.yaml", image="pyxis:torch", shell=shell)[0] == 0
+    return dict(line.partition("=")[::2] for line in Path("asked").read_text().splitlines())
+
+
+def test_pyxis_gets_no_requests_that_the_job_has_inherited(job):
+    inherited = dict.fromkeys([*(f"{name}X" for name in REQUESTS), "SLURM_CPUS_PER_TASK"], "4")
+    assert first_step(job, inherited).keys() & {*inherited, "SLURM_OLD"} == {"SLURM_OLD"}
+    assert "--cpus-per-task=4" in Path("steps").read_text()
+
+
+@pytest.mark.parametrize(
+    ("given", "expected"),
+    [
+        (("", ""), ("all", "compute,utility")),
+        (("void", "video"), ("all", "video,compute,utility")),
+        (("2,3", "all"), ("2,3", "all")),
+    ],
+)
+def test_pyxis_is_asked_for_the_driver_in_a_job_with_gpus(job, given, expected):
+    names = ("NVIDIA_VISIBLE_DEVICES", "NVIDIA_DRIVER_CAPABILITIES")
+    shell = {name: value for name, value in zip(names, given, strict=True) if value}
+    asked = first_step(job, shell | {"SLURM_JOB_GPUS": "2,3"})
+    assert tuple(map(asked.get, names)) == expected
+
+
+@pytest.mark.skipif(Path("/dev/nvidiactl").exists(), reason="this machine has a driver")
+def test_pyxis_is_not_asked_for_a_driver_that_the_node_lacks(job):
+    assert first_step(job, {"NVIDIA_VISIBLE_DEVICES": "all"})["NVIDIA_VISIBLE_DEVICES"] == "void"
+
+
+@pytest.mark.parametrize("is_killed", [True, False])
+def test_the_host_excludes_nodes_for_a_job_that_its_requeueing_has_killed(job, is_killed):
+    Path("probe.py").write_text(
+        "import os\nfrom launchers.slurm.environment import exclusion_left_to_host\n"
+        f"with exclusion_left_to_host('7', 'n[1-2],n5'): {is_killed} and os._exit(9)"
+    )
+    Path("controls").touch()
+    job("--module", "probe", image="pyxis:torch", python=sys.executable)
+    assert Path("controls").read_text() == "update jobid=7 ExcNodeList=n[1-2],n5\n" * is_killed
 
 
 def test_every_job_gets_the_settings_and_is_replaced_when_they_change(fake, config, videos):  # noqa: F811

@@ -35,6 +35,12 @@ def test_a_job_does_not_compute_on_a_cpu_because_the_login_node_has_no_gpu(
     assert submitted(sbatch('echo "${DS_ACCELERATOR-none};cluster"')) == "none"
 
 
+def test_a_job_does_not_inherit_the_requests_of_the_job_that_submits_it(sbatch, monkeypatch):
+    monkeypatch.setenv("SLURM_MEM_PER_CPU", "4096")
+    monkeypatch.setenv("SLURM_CONF", "kept")
+    assert submitted(sbatch('echo "${SLURM_MEM_PER_CPU-none} $SLURM_CONF"')) == "none kept"
+
+
 def test_a_cluster_s_own_reason_for_refusing_a_job_is_told(sbatch: Sbatch) -> None:
     says = ["sbatch: checking the request", "sbatch: error: name an account"]
     says += ["sbatch: error: Batch job submission failed: Unspecified error"]
