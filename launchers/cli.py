@@ -10,7 +10,7 @@ import signal
 import sys
 import threading
 from collections.abc import Iterator, Mapping, Sequence
-from contextlib import contextmanager
+from contextlib import ExitStack, contextmanager
 from pathlib import Path
 from types import FrameType
 
@@ -50,7 +50,7 @@ def main(words: Sequence[str] | None = None) -> int:
         settle_accelerator()
         # A notebook sets this for its subprocesses, to a package that we may not have.
         os.environ.pop("MPLBACKEND", None)
-        with _unwinding_at_sigterm():
+        with _unwinding_at_signals():
             status: int = arguments.command(arguments)
         plain = vars(arguments).get("json") is True  # a program may read it at a terminal too
         if status == 0 and arguments.made and sys.stdout.isatty() and not plain:
@@ -69,8 +69,11 @@ def main(words: Sequence[str] | None = None) -> int:
             raise
         return _refuse(line)
     except KeyboardInterrupt as interrupt:
+        from pvvae.run.signals import discard_unread_output
+
+        discard_unread_output()
         print(f"pvvae: interrupted; {left}", file=sys.stderr)
-        return 128 + (signal.SIGTERM if isinstance(interrupt, Terminated) else signal.SIGINT)
+        return 128 + (interrupt.number if isinstance(interrupt, Terminated) else signal.SIGINT)
 
 
 def _refuse(line: str) -> int:
@@ -96,25 +99,31 @@ def _close(arguments: argparse.Namespace) -> None:
 
 
 @contextmanager
-def _unwinding_at_sigterm() -> Iterator[None]:
-    """Let SIGTERM end a command as Ctrl-C does, so that its partial files are removed."""
-    mine = os.getpid()
+def _unwinding_at_signals() -> Iterator[None]:
+    """Let SIGTERM and SIGHUP end a command as Ctrl-C does, so that its partial files are removed.
+
+    A command whose terminal closes without that signal, as after ``disown``, goes on.
+    """
+    from pvvae.run.signals import surviving_output
+
+    mine, came = os.getpid(), set[int]()
 
     def end(number: int, frame: FrameType | None) -> None:
-        if os.getpid() == mine:
-            raise Terminated
-        signal.signal(number, signal.SIG_DFL)  # a forked worker: it has nothing to tidy up
-        os.kill(os.getpid(), number)
+        if os.getpid() != mine:
+            signal.signal(number, signal.SIG_DFL)  # a forked worker: it has nothing to tidy up
+            os.kill(os.getpid(), number)
+        elif not (came and number == signal.SIGHUP):  # a closing terminal sends it twice
+            came.add(number)
+            raise Terminated(number)
 
-    usable = threading.current_thread() is threading.main_thread()
-    if not usable or signal.getsignal(signal.SIGTERM) is not signal.SIG_DFL:
+    with ExitStack() as stack:
+        if threading.current_thread() is threading.main_thread():
+            for number in (signal.SIGTERM, signal.SIGHUP):
+                if signal.getsignal(number) is signal.SIG_DFL:
+                    stack.callback(signal.signal, number, signal.signal(number, end))
+            if any(map(os.isatty, (1, 2))):
+                stack.enter_context(surviving_output())
         yield
-        return
-    signal.signal(signal.SIGTERM, end)
-    try:
-        yield
-    finally:
-        signal.signal(signal.SIGTERM, signal.SIG_DFL)
 
 
 class _WithoutCommands(argparse.RawDescriptionHelpFormatter):

@@ -1,6 +1,7 @@
 """User errors: reported as one line, never as a traceback."""
 
 import reprlib
+import signal
 from collections.abc import Iterator
 from contextlib import contextmanager
 
@@ -109,4 +110,9 @@ def _short() -> reprlib.Repr:
 
 
 class Terminated(KeyboardInterrupt):
-    """Raised on SIGTERM, so that a command unwinds as it does at Ctrl-C."""
+    """Raised on SIGTERM or a like signal, so that a command unwinds as it does at Ctrl-C."""
+
+    @property
+    def number(self) -> int:
+        """The signal, which is the exception's argument if it is not SIGTERM."""
+        return self.args[0] if self.args and isinstance(self.args[0], int) else signal.SIGTERM

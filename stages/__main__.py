@@ -7,8 +7,8 @@ import os
 import sys
 import time
 import traceback
-from collections.abc import Sequence
-from contextlib import nullcontext
+from collections.abc import Callable, Sequence
+from contextlib import AbstractContextManager
 from pathlib import Path
 from typing import NoReturn
 
@@ -23,7 +23,7 @@ from pvvae.accelerator import keep_freed_memory, kernel_line, on_cpu, settle_acc
 from pvvae.config import read_overrides
 from pvvae.config.codec import find_config
 from pvvae.config.deepspeed_file import add_deepspeed_options, with_deepspeed_option
-from pvvae.errors import ConfigError, memory_line, one_line, system_line
+from pvvae.errors import ConfigError, Terminated, memory_line, one_line, system_line
 
 HEAD_START = 4.0
 """Seconds that a process waits before reporting an error that may be a duplicate or a side effect.
@@ -55,15 +55,20 @@ def main(words: Sequence[str] | None = None, *, check_first: bool = False) -> in
     from pvvae import distributed
     from pvvae.run.processes import STOP_FILE_VARIABLE, STOPPED, Stopped
     from pvvae.run.progress import log_line
-    from pvvae.run.signals import saving_at_signals
+    from pvvae.run.signals import StageStopRequest, deepspeed_program
 
+    # A command that has named a stop file in the environment reports on the request itself.
+    is_silent = STOP_FILE_VARIABLE in os.environ or os.environ.get("RANK", "0") != "0"
+    program = deepspeed_program()
     if arguments.stop_file:
         os.environ[STOP_FILE_VARIABLE] = arguments.stop_file
-    # In a group, SIGTERM is how the launcher ends the others after one process has failed.
-    is_alone = os.environ.get("WORLD_SIZE", "1") == "1" and "SLURM_STEP_ID" not in os.environ
     try:
-        with saving_at_signals() if is_alone else nullcontext():
-            _run(arguments.config, with_deepspeed_option(arguments), check_first=check_first)
+        _run(
+            arguments.config,
+            with_deepspeed_option(arguments),
+            check_first=check_first,
+            listening=lambda: StageStopRequest(program=program, is_silent=is_silent).listening(),
+        )
         status = 0
     except (ConfigError, *UNREADABLE) as error:
         if not distributed.is_main():
@@ -77,8 +82,8 @@ def main(words: Sequence[str] | None = None, *, check_first: bool = False) -> in
         if distributed.is_main():
             print(f"pvvae: {stopped}", file=sys.stderr, flush=True)
         status = STOPPED
-    except KeyboardInterrupt:
-        status = 130
+    except KeyboardInterrupt as interrupt:
+        status = 128 + interrupt.number if isinstance(interrupt, Terminated) else 130
     except Exception as error:
         if distributed.world_size() > 1:
             time.sleep(HEAD_START)
@@ -96,7 +101,13 @@ def main(words: Sequence[str] | None = None, *, check_first: bool = False) -> in
     return status
 
 
-def _run(path: Path, overrides: Sequence[str], *, check_first: bool) -> None:
+def _run(
+    path: Path,
+    overrides: Sequence[str],
+    *,
+    check_first: bool,
+    listening: Callable[[], AbstractContextManager[None]],
+) -> None:
     from pvvae import distributed
     from pvvae.engine import start, stop
     from pvvae.engine.segments import compile_caches
@@ -123,7 +134,11 @@ def _run(path: Path, overrides: Sequence[str], *, check_first: bool) -> None:
         say(stage.note)
     folder = Path(config.run)
     changes = changes_of_run(folder, path, read_overrides(overrides))
-    with ended_if_hung(folder, longest_step=config.longest_step), recording(stage.request, changes):
+    with (
+        listening(),  # until here there is nothing to save, so a signal ends the process at once
+        ended_if_hung(folder, longest_step=config.longest_step),
+        recording(stage.request, changes),
+    ):
         stage.run(config)
     if distributed.is_main():
         say(closing_line(folder))
@@ -132,19 +147,19 @@ def _run(path: Path, overrides: Sequence[str], *, check_first: bool) -> None:
 
 def run_as_process(*, check_first: bool = False) -> NoReturn:
     """Run :func:`main` as the whole work of this process, then exit."""
+    from pvvae.distributed import leave
     from pvvae.run.processes import follow_lifeline
+    from pvvae.run.signals import surviving_output
 
     follow_lifeline()
     # Imports create many long-lived objects and little garbage, and DeepSpeed triggers several full
     # collections. So disable the collector during imports, and freeze those objects afterwards.
     gc.disable()
-    status = main(check_first=check_first)
-
-    from pvvae.distributed import leave
-
-    # Even a single process has gloo threads, which can abort Python's shutdown: see leave.
-    atexit._run_exitfuncs()
-    leave(status)
+    with surviving_output():
+        status = main(check_first=check_first)
+        # Even a single process has gloo threads, which can abort Python's shutdown: see leave.
+        atexit._run_exitfuncs()
+        leave(status)
 
 
 if __name__ == "__main__":

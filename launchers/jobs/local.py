@@ -9,8 +9,10 @@ import socket
 import subprocess
 import sys
 import time
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
+from contextlib import nullcontext
 from pathlib import Path
+from typing import IO
 
 from pvvae.accelerator import given_devices
 from pvvae.errors import ConfigError
@@ -18,7 +20,7 @@ from pvvae.launch import python_module
 from pvvae.run.folder import is_finished
 from pvvae.run.processes import STOPPED, hold_lifeline
 from pvvae.run.progress import log_line
-from pvvae.run.signals import saving_at_signals
+from pvvae.run.signals import INTERRUPTED, holding_signals, saving_at_signals
 
 # --- Hostfiles, whose machines DeepSpeed reaches by pdsh and ssh
 
@@ -200,7 +202,7 @@ def run_stage(
 ) -> int:
     """Run one stage, and return its exit status, which is 128 + n if signal n killed it.
 
-    The stage's processes die with this one, however it dies. At SIGTERM or Ctrl-C, they save first.
+    The stage's processes die with this one, however it dies. At a signal, they save first.
     """
     # Other machines get none of our variables, and share only the working folder.
     with saving_at_signals(None if hostfile is None else Path.cwd()) as request:
@@ -232,10 +234,8 @@ def run_command(command: Sequence[str], *, hostfile: Path | None = None) -> int:
     reaching = reaching_others(hostfile) if hostfile is not None and others else {}
     with hold_lifeline() as lifeline:
         environment = os.environ | lifeline | given_devices(others=others) | reaching
-        # In a session of its own: Ctrl-C would make every process of it print a traceback.
-        process = subprocess.Popen(command, env=environment, start_new_session=True)
+        process = start_command(command, environment)
         try:
-            pass_on_niceness(process.pid)
             return exit_status(process.wait())
         except KeyboardInterrupt:
             pass
@@ -245,13 +245,36 @@ def run_command(command: Sequence[str], *, hostfile: Path | None = None) -> int:
     return 130
 
 
+def start_command(
+    command: Sequence[str], environment: Mapping[str, str], *, log: IO[bytes] | None = None
+) -> subprocess.Popen[bytes]:
+    """Start a command that this process stops by a stop file or a lifeline, and not by a signal.
+
+    With ``log``, it writes there and has no input.
+    """
+    # At a signal, DeepSpeed's program would end at once, and its launcher would kill the processes
+    # after 30 seconds. With other machines it must hear signals, since it ends what runs there.
+    is_deaf = LAUNCHER in command and "--force_multi" not in command
+    with holding_signals() if is_deaf else nullcontext():
+        process = subprocess.Popen(
+            command,
+            env=environment,
+            stdin=None if log is None else subprocess.DEVNULL,
+            stdout=log,
+            stderr=log,
+            start_new_session=True,  # or Ctrl-C would make every process of it print a traceback
+        )
+    pass_on_niceness(process.pid)
+    return process
+
+
 def explain(status: int, folder: Path) -> None:
     """Print one line about a failed stage. User errors and requested stops print their own."""
     if status in (0, 2, STOPPED):
         return
     if status == UNFINISHED:
         what = "the launcher ended early, without saying why"
-    elif status in (130, 143):
+    elif status in INTERRUPTED:
         what = "interrupted"
     elif status > 128:
         reason = ", most often for want of memory" if status - 128 == signal.SIGKILL else ""

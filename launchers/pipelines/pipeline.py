@@ -49,6 +49,7 @@ from pvvae.config.layers import as_begun, config_files, file_change, is_from_for
 from pvvae.config.overrides import dotted, write_override
 from pvvae.errors import ConfigError, one_line
 from pvvae.files import write_json
+from pvvae.run import signals
 from pvvae.run.declarations import PROVENANCE
 from pvvae.run.folder import is_begun, is_finished
 from pvvae.run.outdated import why_outdated
@@ -227,7 +228,7 @@ def _until(pipeline: "Pipeline", name: str) -> "Pipeline":
 # --- Running a pipeline
 
 LOGS = "logs"
-INTERRUPTED = (130, 143, STOPPED)
+INTERRUPTED = (*signals.INTERRUPTED, STOPPED)
 """Exit statuses of commands that were asked to stop."""
 
 

@@ -7,7 +7,6 @@ at an arbitrary point, or wait forever, and it needs shared memory that containe
 import mmap
 import os
 import pickle
-import signal
 import socket
 import threading
 import time
@@ -35,6 +34,7 @@ from pvvae.errors import ConfigError
 from pvvae.run.group_hang import HUNG
 from pvvae.run.processes import end_with_parent
 from pvvae.run.progress import say_here
+from pvvae.run.signals import leave_signals_to
 
 # --- Worker processes
 
@@ -147,8 +147,7 @@ class Readers(Generic[T]):
 
     def _serve(self, i: int, tasks: socket.socket, answers: socket.socket, parent: int) -> None:
         """A worker's loop, which runs until it is killed or its parent exits."""
-        signal.signal(signal.SIGINT, signal.SIG_IGN)  # a terminal sends it to all; the parent tells
-        signal.signal(signal.SIGTERM, signal.SIG_DFL)
+        leave_signals_to(parent)
         end_with_parent()
         if os.getppid() != parent:
             return

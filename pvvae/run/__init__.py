@@ -11,7 +11,7 @@ A stage declares its inputs with ``interface.py``, and ``declarations.py`` looks
 ``outdated.py`` decides whether that outdates the run.
 
 ``progress.py`` prints messages and bars, and ``tracking.py`` logs to wandb and trackio.
-``processes.py`` has locks and stop requests, ``signals.py`` makes such a request at SIGTERM, and
+``processes.py`` has locks and stop requests, ``signals.py`` makes such a request at a signal, and
 ``origins.py`` tells a run where its settings came from.
 ``group_hang.py`` ends hung runs. The training loop is in ``pvvae.training``.
 """

@@ -117,9 +117,9 @@ def unlock_folder(lock: IO[str]) -> None:
 # --- Requests to stop
 
 STOP_FILE_VARIABLE = "PVVAE_STOP_FILE"
-"""Names a file whose creation asks the run to save and stop. A signal would kill the launcher,
-could reach the processes in different steps, and its handler could save in the middle of one. So
-the signal's receiver, such as Slurm's batch script, creates this file, and the loop polls it."""
+"""Names a file whose creation asks the run to save and stop. A signal that is passed on would kill
+the launcher. So the signal's receiver, such as Slurm's batch script, creates this file, and the
+loop polls it."""
 STOPPED = 75
 """The exit status of a stage that saved and stopped on request: EX_TEMPFAIL of sysexits.h."""
 
@@ -128,13 +128,28 @@ class Stopped(Exception):  # noqa: N818 - no error
     """The run was asked to stop, and has saved its state. The same command resumes it."""
 
 
-def stop_asked() -> bool:
-    """Whether the stop file exists; a collective call that gives all processes the same answer.
+_requests: list[threading.Event] = []
 
-    Only the main process checks, because the file is created on its node, where a network file
-    system cannot hide it. Without the variable, nothing is communicated.
+
+@contextmanager
+def accepting_requests() -> Iterator[threading.Event]:
+    """Yield an event with which this process can stop the run. All processes must call this."""
+    _requests.append(threading.Event())
+    try:
+        yield _requests[-1]
+    finally:
+        _requests.pop()
+
+
+def stop_asked() -> bool:
+    """Whether the stop file exists, or any process wants to stop; a collective call.
+
+    All processes get the same answer, although a signal may reach them in different steps. Only
+    the main process looks for the file, because it is created on its node, where a network file
+    system cannot hide it. If nobody can ask, nothing is communicated.
     """
-    name = os.environ.get(STOP_FILE_VARIABLE)
-    if not name:
+    name = os.environ.get(STOP_FILE_VARIABLE, "")
+    if not name and not _requests:
         return False
-    return not distributed.agree(not (distributed.is_main() and Path(name).exists()))
+    has_file = bool(name) and distributed.is_main() and Path(name).exists()
+    return not distributed.agree(not (has_file or any(one.is_set() for one in _requests)))
