@@ -8,8 +8,9 @@ checks a machine, and ``lab`` has benchmarks and GPU checks.
 
 Commands share ``arguments.py`` (declaring options), ``outputs.py`` (what may be overwritten),
 ``closing.py`` (terminal output), ``shipped_configs.py`` (finding configs), ``tile_options.py`` and
-``memory_budget.py`` (reconstructing large videos), ``packing_options.py`` and ``needed_clips.py``
-(settings for preparing data), and ``planned_items.py`` (cost estimates for encoding and sampling).
+``memory_budget.py`` (reconstructing large videos), ``rebuilt_folder.py`` (continuing a folder of
+reconstructions), ``packing_options.py`` and ``needed_clips.py`` (settings for preparing data), and
+``planned_items.py`` (cost estimates for encoding and sampling).
 
 ``slurm.sbatch`` is the batch script, and ``job.py`` is the program that it runs, which starts a
 stage and requeues it until it is finished. Both stay here because queued jobs name them. All other

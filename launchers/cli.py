@@ -41,12 +41,11 @@ three ways in:
 
 def main(words: Sequence[str] | None = None) -> int:
     """Run a command and return its exit status. A user error prints one line and returns 2."""
-    left = BEGINS_ANEW
+    arguments = argparse.Namespace(interrupted=BEGINS_ANEW)
     if isinstance(sys.stdout, io.TextIOWrapper) and sys.stdout.errors == "strict":
         sys.stdout.reconfigure(errors="backslashreplace")  # a terminal may lack a name's letters
     try:
         arguments = parse(words)
-        left = arguments.interrupted.format_map(vars(arguments))
         settle_accelerator()
         # A notebook sets this for its subprocesses, to a package that we may not have.
         os.environ.pop("MPLBACKEND", None)
@@ -72,6 +71,7 @@ def main(words: Sequence[str] | None = None) -> int:
         from pvvae.run.signals import discard_unread_output
 
         discard_unread_output()
+        left = arguments.interrupted.format_map(vars(arguments))  # the command may have changed it
         print(f"pvvae: interrupted; {left}", file=sys.stderr)
         return 128 + (interrupt.number if isinstance(interrupt, Terminated) else signal.SIGINT)
 

@@ -6,7 +6,8 @@ The file has one tensor, ``latents``. Its metadata has a :class:`LatentRecord` a
 import hashlib
 import json
 import math
-from dataclasses import dataclass
+from dataclasses import dataclass, field
+from fractions import Fraction
 from pathlib import Path
 
 import torch
@@ -25,6 +26,8 @@ from pvvae.files import write_atomic
 from pvvae.pretrained.vae_folder import AutoencoderConfig
 
 KEY = "pvvae_latents"
+LARGEST_SIDE = 2**31 - 1
+"""The largest number in a pixel's aspect ratio that FFmpeg takes."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -45,6 +48,8 @@ class LatentRecord:
     std: tuple[float, ...]
     tiling: Tiling | None
     window: tuple[int, int] | None
+    aspect: tuple[int, int] = field(default=(1, 1), metadata={"omit_default": True})
+    """The relative width and height of a pixel."""
 
 
 def write_latents(
@@ -68,6 +73,7 @@ def write_latents(
         std=config.latents_std,
         tiling=encoded.tiling,
         window=encoded.window,
+        aspect=Fraction(encoded.aspect).limit_denominator(LARGEST_SIDE).as_integer_ratio(),
     )
     latents = encoded.latents.detach().cpu().contiguous()
     _check(path, latents, record, backbone)
@@ -104,7 +110,10 @@ def read_latents(path: Path, *, backbone: Backbone, config: AutoencoderConfig) -
         latents = latents * std + mean
     shape = record.frames, record.height, record.width
     normalized = record.normalized and is_same
-    return EncodedVideo(latents, shape, record.fps, normalized, record.tiling, record.window)
+    aspect = Fraction(*record.aspect)
+    return EncodedVideo(
+        latents, shape, record.fps, normalized, record.tiling, record.window, aspect
+    )
 
 
 def _check(path: Path, latents: Tensor, record: LatentRecord, backbone: Backbone) -> None:
@@ -120,6 +129,10 @@ def _check(path: Path, latents: Tensor, record: LatentRecord, backbone: Backbone
         raise ConfigError(
             f"{path}: latents {tuple(latents.shape)} are not this VAE's for a video of the shape "
             f"{shape}; encode the video again"
+        )
+    if not all(0 < side <= LARGEST_SIDE for side in record.aspect):
+        raise ConfigError(
+            f"{path}: no pixel has the aspect {record.aspect}; encode the video again"
         )
     if not latents.isfinite().all():
         raise ConfigError(f"{path}: the latents are not finite; encode the video again in float32")

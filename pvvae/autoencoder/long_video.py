@@ -425,6 +425,10 @@ class VideoCoder:
     """Is told the number of frames in each clip that has been encoded."""
     has_chosen_tiles: bool = True
     """Whether ``tiling_for`` is the user's choice, and so wins over the tiles of the encoding."""
+    reached: Callable[[float], object] = int
+    """Is told how many frames are done in all, after each tile and each clip."""
+    squares_pixels: bool = True
+    """Whether a file whose pixels are not square is resampled before it is encoded."""
 
     @torch.no_grad()
     def encode(self, video: Any, frames: int | None, normalized: bool) -> EncodedVideo:
@@ -437,7 +441,8 @@ class VideoCoder:
         valid_length(self.vae, length, "frames")
         mean, std = self._statistics(normalized)
         if isinstance(video, str | PathLike):
-            fps, video = probe(Path(video)).fps, iterate_video(Path(video))
+            fps = probe(Path(video)).fps
+            video = iterate_video(Path(video), squared=self.squares_pixels)
         else:
             fps, video = None, as_uint8(video, "THW", where="encode_video: frames")
         latents, shape = [], (0, 0, 0)
@@ -446,9 +451,12 @@ class VideoCoder:
             check_frames(length, *clip.shape[1:3], where="encode_video: frames")
             x = fill(self.vae, to_pixels(clip.take(range(length), axis=0, mode="clip")))
             tiling = self.tiling_for((x.shape[3], x.shape[4]))
-            z = encode_tiles(self.vae.backbone, x.to(next(self.vae.parameters())), tiling).mean
+            x = x.to(next(self.vae.parameters()))
+            reached = partial(self._within, shape[0] - len(clip), len(clip))
+            z = encode_tiles(self.vae.backbone, x, tiling, reached=reached).mean
             latents.append((z.float().cpu() - mean) / std)
             self.advance(len(clip))
+            reached(1)
         if not latents:
             raise ConfigError("encode_video: the video has no frames")
         window = self.vae.backbone.spatial_window
@@ -468,14 +476,29 @@ class VideoCoder:
                 f"decode other latents (N, {channels}, t, h, w)"
             )
         mean, std = self._statistics(encoded.normalized)
-        (frames, height, width), cell = encoded.shape, self.config.scale_factor_spatial
-        tiling = None if self.has_chosen_tiles else encoded.tiling
-        tiling = tiling or self.tiling_for((z.shape[3] * cell, z.shape[4] * cell))
+        (frames, height, width), tiling = encoded.shape, self.tiling_of(encoded)
+        clip = self.clip_shape(encoded)
+        check_frames(*clip, where="decode_video")
         for one in z.split(1):
             own = (one.cpu() * std + mean).to(next(self.vae.parameters()))
-            x = decode_tiles(self.vae.backbone, own, tiling)
+            reached = partial(self._within, encoded.shape[0] - frames, min(frames, clip[0]))
+            x = decode_tiles(self.vae.backbone, own, tiling, reached=reached)
+            reached(1)
             yield to_uint8(x[..., :height, :width])[0][:frames]
             frames = max(frames - x.shape[2], 0)
+
+    def clip_shape(self, encoded: EncodedVideo) -> tuple[int, int, int]:
+        """The frames, height and width of each decoded clip, before its padding is cut off."""
+        (t, h, w), (time, space) = encoded.latents.shape[2:], self.vae.backbone.stride
+        return 1 + (t - 1) * time, h * space, w * space
+
+    def tiling_of(self, encoded: EncodedVideo) -> Tiling | None:
+        """The tiles in which these latents are decoded."""
+        tiling = None if self.has_chosen_tiles else encoded.tiling
+        return tiling or self.tiling_for(self.clip_shape(encoded)[1:])
+
+    def _within(self, before: int, frames: int, share: float) -> None:
+        self.reached(before + share * frames)
 
     def _statistics(self, normalized: bool) -> tuple[Tensor, Tensor]:
         mean, std = torch.tensor([self.config.latents_mean, self.config.latents_std])[

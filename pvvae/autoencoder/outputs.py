@@ -1,6 +1,7 @@
 """Results of encoding and decoding, in the form that the autoencoders of diffusers give them."""
 
 from dataclasses import dataclass
+from fractions import Fraction
 from typing import NamedTuple
 
 import torch
@@ -74,3 +75,5 @@ class EncodedVideo:
     """The tiles in which it was encoded. Decoding uses them, unless others have been chosen."""
     window: tuple[int, int] | None = None
     """The pixels to which the encoder's attention was limited, if it was."""
+    aspect: Fraction = Fraction(1)
+    """The width of a pixel divided by its height, with which the decoded frames are to be shown."""

@@ -291,9 +291,17 @@ TileKey = Pixels | Literal["trained", "windows"] | None
 
 
 def encode_tiles(
-    backbone: Backbone, x: Tensor, tiling: Tiling | None, observed: Tensor | None = None
+    backbone: Backbone,
+    x: Tensor,
+    tiling: Tiling | None,
+    observed: Tensor | None = None,
+    *,
+    reached: Callable[[float], object] | None = None,
 ) -> Posterior:
-    """``backbone.encode(x, observed)``, tile by tile unless ``tiling`` is None."""
+    """``backbone.encode(x, observed)``, tile by tile unless ``tiling`` is None.
+
+    After each tile, ``reached`` is told the share of the tiles that are done.
+    """
     if tiling is None:
         return backbone.encode(x) if observed is None else backbone.encode(x, observed)
 
@@ -306,6 +314,8 @@ def encode_tiles(
     backbone.check_size(x.shape[3], x.shape[4])
     pixels, cells = _layouts(tiling, x.shape[3] // stride, x.shape[4] // stride, stride=stride)
     parts = in_batches(moments, pixels.split(x), batch=_batch(backbone, tiling))
+    if reached is not None:
+        parts = _reported(parts, len(pixels), reached)
     mean, logvar = cells.blend(parts).chunk(2, dim=1)
     if bottleneck := bottleneck_of(backbone):
         # A blend of codes is no code. The difference is zero, and keeps the gradient.
@@ -320,10 +330,12 @@ def decode_tiles(
     *,
     observed: int | Tensor | None = None,
     batch: int | None = None,
+    reached: Callable[[float], object] | None = None,
 ) -> Tensor:
     """``backbone.decode(z)`` tile by tile, or ``decode_padded`` if ``observed`` is given.
 
-    ``batch`` tiles are decoded together; None follows :data:`BATCHED_PIXELS`.
+    ``batch`` tiles are decoded together; None follows :data:`BATCHED_PIXELS`. After each tile,
+    ``reached`` is told the share of the tiles that are done.
     """
     if tiling is None:
         return backbone.decode(z) if observed is None else backbone.decode_padded(z, observed)
@@ -333,7 +345,16 @@ def decode_tiles(
         return decode_tiles(backbone, part, None, observed=each)
 
     pixels, cells = _layouts(tiling, z.shape[3], z.shape[4], stride=backbone.stride.space)
-    return pixels.blend(in_batches(decode, cells.split(z), batch=batch or _batch(backbone, tiling)))
+    parts = in_batches(decode, cells.split(z), batch=batch or _batch(backbone, tiling))
+    return pixels.blend(parts if reached is None else _reported(parts, len(pixels), reached))
+
+
+def _reported(
+    parts: Iterator[Tensor], count: int, reached: Callable[[float], object]
+) -> Iterator[Tensor]:
+    for done, part in enumerate(parts, 1):
+        reached(done / count)
+        yield part
 
 
 @torch.no_grad()

@@ -2,11 +2,12 @@
 
 import argparse
 import gc
-import math
 import os
 from collections.abc import Iterator
-from contextlib import nullcontext, suppress
-from dataclasses import dataclass, field, replace
+from contextlib import closing, nullcontext, suppress
+from dataclasses import asdict, dataclass, field, replace
+from functools import partial
+from itertools import chain
 from pathlib import Path
 from statistics import fmean
 from typing import TYPE_CHECKING, Any
@@ -16,13 +17,17 @@ from launchers import memory_budget
 from launchers.arguments import UNTOUCHED, add_command, existing_file, given_flags, number
 from launchers.doctor.findings import in_bytes
 from launchers.outputs import add_overwrite, check_ending, check_output
+from launchers.rebuilt_folder import SCORES, RebuiltFolder, network_digest
 from launchers.tile_options import add_tiles, chosen_tiling
 from pvvae.errors import ConfigError, memory_line, said_of, shown
 
 if TYPE_CHECKING:
+    from tqdm import tqdm
+
     from launchers.arguments import Commands
     from pvvae.autoencoder import Autoencoder
     from pvvae.autoencoder.long_video import Frames, Rebuilder
+    from pvvae.autoencoder.tiling import Tiling
     from pvvae.data.video.timeline import Timeline
     from pvvae.model import PredictiveVAE
     from pvvae.pretrained.stored_facts import WeightFacts
@@ -38,7 +43,8 @@ examples:
   pvvae reconstruct z.safetensors out.mp4 --run runs/vit_base    only decode
 
 The result has the length, size and frame times of the original, and no sound. PSNR is measured on
-every frame, and grids, flicker and seams are named, before the result is compressed.
+every frame, and grids, flicker and seams are named, before the result is compressed. For a folder,
+a repeated command makes only the videos that are missing.
 
 Memory hardly grows with the length. cnn, and vit with block_causal attention, process the video in
 chunks, with the result of one pass. Other networks reconstruct it clip by clip. Chunks and tiles
@@ -50,8 +56,10 @@ It looks back only as far as its longest training clips, which is better than --
 FRAMES = 17
 """The usual length of a clip (section 4.1)."""
 LATENTS = ".safetensors"
-SCORES = "scores.csv"
-COLUMNS = ("video", "psnr", "worst_frame_psnr", "worst_frame", "ssim", "frames", "notes", "error")
+RESULT_OPTIONS = ("frames", "tile", "overlap", "no-tiles", "windows", "whole-past")
+"""The options that change a reconstruction."""
+PIXEL_BYTES = 12
+"""The bytes of a pixel in float32. For a latent file, a whole clip is held in that form."""
 UNKNOWN_RATE = 25
 """The frame rate of latents that record none."""
 
@@ -64,6 +72,7 @@ class _Scores:
     psnrs: list[float] = field(default_factory=list)
     ssims: list[float] = field(default_factory=list)
     caveat: str | None = None
+    was_cut_to_fit: bool = False
 
 
 def add(commands: "Commands") -> None:
@@ -225,13 +234,14 @@ def _within_memory(
     if not memory.fits(cuts, room):
         _say_too_little(arguments, needed=memory.needed(cuts, room), room=room)
     while True:
-        if (cuts.frames, cuts.tiling) != (wanted.frames, wanted.tiling):
+        if is_cut := (cuts.frames, cuts.tiling) != (wanted.frames, wanted.tiling):
             say(f"to fit into memory, the video is processed as with {_as_options(cuts)}")
         try:
             is_cpu = distributed.device().type == "cpu"
             keeps = is_cpu and memory.fits(cuts, room // memory_budget.HEAP_GROWTH)
             with keeping_freed_memory() if keeps else nullcontext():
-                return _write(arguments, memory.rebuilder(cuts, room), timeline)
+                scores = _write(arguments, memory.rebuilder(cuts, room), timeline)
+            return replace(scores, was_cut_to_fit=is_cut)
         except (MemoryError, RuntimeError) as error:
             if memory_line(error) is None:
                 raise
@@ -344,34 +354,74 @@ def _report_artefacts(arguments: argparse.Namespace, watcher: "ArtefactWatcher")
 
 def _reconstruct_folder(arguments: argparse.Namespace) -> int:
     from pvvae.data.file_names import printable
-    from pvvae.run.progress import progress, say
 
-    targets = _targets(arguments)
-    vae, facts = _opened(arguments.run)
-    rows: list[dict[str, Any]] = []
-    arguments.said, arguments.then = set(), ()
-    arguments.made, arguments.interrupted = f"{{out}}/{SCORES}", "the finished videos are in {out}"
-    try:
-        with progress("videos", len(targets)) as bar:
-            for video, out in targets.items():
-                own = argparse.Namespace(**vars(arguments) | {"video": video, "out": out})
-                name = printable(video.relative_to(arguments.video).as_posix())
-                rows.append({"video": name, **_row(own, vae, facts)})
-                if "error" in rows[-1]:
-                    say(f"left out: {rows[-1]['error']}")
-                bar.update(1)
-    finally:
-        if rows:
-            _write_scores(arguments.out / SCORES, rows)
+    targets, out = _targets(arguments), arguments.out
+    names = {video: printable(video.relative_to(arguments.video).as_posix()) for video in targets}
+    arguments.said, arguments.then, arguments.made = set(), (), f"{{out}}/{SCORES}"
+    with closing(RebuiltFolder(out, targets, overwrite=arguments.overwrite)) as folder:
+        vae, facts = _opened(arguments.run)
+        options = {f"--{one}": vars(arguments)[one.replace("-", "_")] for one in RESULT_OPTIONS}
+        digest = network_digest(vae, [_network_config(arguments.run), asdict(facts)])
+        folder.resume(vae=digest, options=options, memory=arguments.memory)
+        try:
+            _fill(folder, arguments, list(targets), vae, facts)
+        finally:
+            has_scores = folder.write_scores(names)
+            if not folder.is_untouched:
+                how = " without --overwrite" if arguments.overwrite else ""
+                kept = "the finished videos are kept in {out}"
+                arguments.interrupted = f"{kept}; repeat the command{how} to continue"
+    rows = list(folder.rows.values())
     if not (psnrs := [row["psnr"] for row in rows if "psnr" in row]):
-        raise ConfigError(
-            f"{arguments.video}: no video could be reconstructed; {arguments.out / SCORES} says why"
-        )
+        why = f"{out / SCORES} says why" if has_scores else UNTOUCHED.format(out=out)
+        raise ConfigError(f"{arguments.video}: no video could be reconstructed; {why}")
     print(
-        f"{arguments.out / SCORES}: {len(psnrs)} of {len(rows)} videos, with a mean PSNR of "
+        f"{out / SCORES}: {len(psnrs)} of {len(rows)} videos, with a mean PSNR of "
         f"{fmean(psnrs):.2f} dB and a lowest of {min(psnrs):.2f} dB"
     )
     return 0
+
+
+def _fill(
+    folder: RebuiltFolder,
+    arguments: argparse.Namespace,
+    videos: list[Path],
+    vae: "PredictiveVAE",
+    facts: "WeightFacts",
+) -> None:
+    """Reconstruct the videos that the folder lacks. A broken one does not stop the others."""
+    from pvvae.data.file_names import printable
+    from pvvae.data.video.timeline import read_timeline
+    from pvvae.run.progress import progress, say
+
+    left = [video for video in videos if video not in folder.rows]
+    if done := len(videos) - len(left):
+        say(f"{arguments.out}: has {done} of {len(videos)} videos from an earlier command")
+    with progress("videos", len(videos), start=done) as bar:
+        for video in left:
+            own = {"video": video, "out": folder.unfinished(video)}
+            try:
+                one = argparse.Namespace(**vars(arguments) | own)
+                scores = _one_video(one, read_timeline(video), vae, facts)
+            except ConfigError as error:
+                if str(error).startswith(("--frames", "--tile", "--overlap", "--windows")):
+                    raise  # the option is at fault, and not this video
+                folder.rows[video] = {"error": printable(str(error))}
+                say(f"left out: {folder.rows[video]['error']}")
+            else:
+                more = {"memory": arguments.memory} if scores.was_cut_to_fit else {}
+                folder.add(video, _row(scores), more=more)
+            bar.update(1)
+
+
+def _network_config(source: Path) -> dict[str, Any]:
+    """The settings of the VAE that ``--run`` names, which its weights alone do not show."""
+    from pvvae import config as codec
+    from pvvae.pretrained.runs import vae_config
+    from pvvae.pretrained.scored_runs import scored_vae
+    from pvvae.pretrained.vae_source import peer_of
+
+    return dict(codec.encode(peer_of(source) or vae_config(scored_vae(source))[0].portable()))
 
 
 def _targets(arguments: argparse.Namespace) -> dict[Path, Path]:
@@ -399,24 +449,16 @@ def _targets(arguments: argparse.Namespace) -> dict[Path, Path]:
         videos[target] = video
     for target in (out / SCORES, *videos):
         is_read = os.path.realpath(target) in sources
-        check_output(target, sources=[target] * is_read, overwrite=arguments.overwrite)
+        check_output(
+            target, sources=[target] * is_read, overwrite=True
+        )  # RebuiltFolder checks the rest
     return {video: target for target, video in videos.items()}
 
 
-def _row(
-    arguments: argparse.Namespace, vae: "PredictiveVAE", facts: "WeightFacts"
-) -> dict[str, Any]:
-    """Reconstruct one video, and return its scores or the reason why it has none."""
-    from pvvae.data.file_names import printable
-    from pvvae.data.video.timeline import read_timeline
+def _row(scores: _Scores) -> dict[str, Any]:
+    """A video's row in the table of scores."""
     from pvvae.workflows.artefacts.summary import of_video
 
-    try:
-        scores = _one_video(arguments, read_timeline(arguments.video), vae, facts)
-    except ConfigError as error:
-        if str(error).startswith(("--frames", "--tile", "--overlap", "--windows")):
-            raise  # the option is at fault, and not this video
-        return {"error": printable(str(error))}
     found = of_video(scores.watcher)
     notes = [*found.sentences[: len(found.facts["findings"])], scores.caveat or ""]
     return {
@@ -429,29 +471,26 @@ def _row(
     }
 
 
-def _write_scores(path: Path, rows: list[dict[str, Any]]) -> None:
-    """Write the rows from the lowest PSNR to the highest, and then those of broken videos."""
-    from pvvae.files import write_text
-    from pvvae.workflows.report.tables.formats import csv_table
-
-    ranked = sorted(rows, key=lambda row: row.get("psnr", math.inf))
-    write_text(path, csv_table([COLUMNS, *([row.get(key) for key in COLUMNS] for row in ranked)]))
-
-
 # --- Latent files
 
 
 def _encode(arguments: argparse.Namespace) -> int:
+    from pvvae.autoencoder.long_video import valid_length
     from pvvae.data.video.timeline import read_timeline
     from pvvae.run.progress import progress
 
     vae = _autoencoder(arguments)
     timeline = read_timeline(arguments.video)
     normalized = any(vae.config.latents_mean) or set(vae.config.latents_std) != {1}
+    length = arguments.frames or vae.config.trained_frames
+    valid_length(vae.vae, length, "--frames")
+    frame = _frame_size(arguments.video)
+    _check_memory(arguments, vae, (length, *frame), vae.video_coder().tiling_for(frame))
     with progress("encode", timeline.frames) as bar:
-        coder = replace(vae.video_coder(), advance=bar.update)
+        coder = replace(vae.video_coder(), reached=partial(_show, bar), squares_pixels=False)
         encoded = coder.encode(arguments.video, arguments.frames, normalized)
-    vae.save_latents(replace(encoded, fps=float(timeline.rate)), arguments.out)
+    encoded = replace(encoded, fps=float(timeline.rate), aspect=timeline.aspect)
+    vae.save_latents(encoded, arguments.out)
     kind = "normalised" if normalized else "not normalised, since this VAE has no statistics"
     print(f"{arguments.out}: latents {tuple(encoded.latents.shape)}, {kind}")
     if timeline.times is not None:
@@ -461,6 +500,7 @@ def _encode(arguments: argparse.Namespace) -> int:
 
 
 def _decode(arguments: argparse.Namespace) -> int:
+    from pvvae.data.video.encoders import FASTEST
     from pvvae.data.video.video import write_video
     from pvvae.run.progress import progress
 
@@ -474,17 +514,50 @@ def _decode(arguments: argparse.Namespace) -> int:
         with said_of(str(arguments.video)):
             vae.enable_windows(encoded.window)
     fps = encoded.fps or UNKNOWN_RATE
+    if fps > FASTEST:
+        raise ConfigError(
+            f"{arguments.video}: records {fps:g} frames a second, which no video can have; encode "
+            "the video again"
+        )
+    coder = vae.video_coder()
+    _check_memory(arguments, vae, coder.clip_shape(encoded), coder.tiling_of(encoded))
     with progress("decode", encoded.shape[0]) as bar:
-
-        def frames() -> "Iterator[Frames]":
-            for clip in vae.video_coder().decoded_clips(encoded):
-                yield from clip
-                bar.update(len(clip))
-
-        write_video(arguments.out, frames(), fps=fps)
+        clips = replace(coder, reached=partial(_show, bar)).decoded_clips(encoded)
+        write_video(arguments.out, chain.from_iterable(clips), fps=fps, aspect=encoded.aspect)
     print(f"{arguments.out}: {encoded.shape[0]} frames, at {fps:g} frames a second")
     arguments.then = ()
     return 0
+
+
+def _show(bar: "tqdm[None]", frames: float) -> None:
+    """Move a bar to a number of frames. Fractions show the progress through a clip's tiles."""
+    bar.n = int(frames) if frames == int(frames) else round(frames, 2)
+    bar.miniters = 0
+    bar.update(0)
+
+
+def _check_memory(
+    arguments: argparse.Namespace,
+    vae: "Autoencoder",
+    clip: tuple[int, int, int],
+    tiling: "Tiling | None",
+) -> None:
+    """Refuse a ``clip`` (T, H, W) whose pixels do not fit, and warn if the network may not."""
+    from pvvae.run.progress import say
+    from pvvae.workflows.plan.reconstruction import Cuts, ReconstructionMemory
+
+    frames, height, width = clip
+    room, pixels = memory_budget.room(None), PIXEL_BYTES * frames * height * width
+    what = f"{arguments.video}: a clip of {frames} frames of {width:,} x {height:,} pixels"
+    if pixels > room:
+        raise ConfigError(
+            f"{what} needs at least {in_bytes(pixels)}, and {in_bytes(room)} are free; encode the "
+            "video with fewer --frames, or use a machine with more memory"
+        )
+    memory = ReconstructionMemory(vae.vae, (height, width), context=frames)
+    if not memory.fits(cuts := Cuts(frames=frames, tiling=tiling), room):
+        needed = in_bytes(memory.needed(cuts, room))
+        say(f"{what} may need {needed}, and {in_bytes(room)} are free; a smaller --tile needs less")
 
 
 def _autoencoder(arguments: argparse.Namespace) -> "Autoencoder":

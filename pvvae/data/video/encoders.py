@@ -31,6 +31,7 @@ REPEATABLE = "rc-lookahead=0:bframes=0:mbtree=0:scenecut=0:weightp=0"
 """Options that disable x264's lookahead, which with one thread makes it deterministic. With
 lookahead or threads, its output sometimes varies (seen on x264 165 at widths such as 390)."""
 SLOWEST = Fraction(1, 1001)  # frames a second; ours: rates are rounded to such fractions
+FASTEST = FINEST_TICK  # frames a second; as such a fraction, it still fits FFmpeg's 32 bits
 SLOWEST_GIF, FASTEST_GIF = 0.01, 50
 """The lowest and highest frame rates of a GIF. Browsers slow down faster ones."""
 
@@ -68,6 +69,8 @@ def write_by_ending(
         gif = _gif(list(whole), fps=max(float(fps), SLOWEST_GIF))
         write_atomic(path, lambda file: file.write_bytes(gif))
         return
+    if fps > FASTEST:
+        raise ConfigError(f"{path}: fps must be at most {FASTEST:,}, got {float(fps):g}")
     kind = CONTAINERS.get(ending, "mp4")
     try:
         write_atomic(

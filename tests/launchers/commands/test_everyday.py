@@ -50,7 +50,7 @@ def test_a_folder_is_ranked_and_a_broken_video_stops_nothing(told, capsys):
     assert cli.main(["reconstruct", "in/a.mp4", "alone.mp4", *RUN]) == 0
     alone = float(capsys.readouterr().out.split("PSNR ")[1].split()[0])
     assert float(named["a.mp4"]["psnr"]) == pytest.approx(alone, abs=0.006)
-    assert "--overwrite" in told("reconstruct", "in", "out", *RUN)
+    assert "--overwrite" in told("reconstruct", "in", "out", "--run", "box:vit")
     assert "lies among the videos" in told("reconstruct", "in", "in/out", *RUN)
     write_video("in/in/a.mp4", ball_clips(1)[0], fps=10)
     assert "this command reads" in told("reconstruct", "in", ".", "--overwrite", *RUN)
