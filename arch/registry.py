@@ -41,7 +41,8 @@ def register(family: type[Any], name: str) -> Callable[[ConfigClassT], ConfigCla
     """Class decorator: make ``name`` select this config within ``family``.
 
     Raises:
-        ValueError: if another class of the family already has the name.
+        ValueError: if another class of the family already has the name. The same class may come
+            again, since a user can import a file that is also loaded as a plugin.
     """
 
     def add(config: ConfigClassT) -> ConfigClassT:
@@ -49,13 +50,26 @@ def register(family: type[Any], name: str) -> Callable[[ConfigClassT], ConfigCla
         if not is_shipped:
             _import_members(family)
         taken = _registered(family).get(name, config)
-        if taken is not config:
+        if taken is not config and not _is_same_source(taken, config):
             raise ValueError(f"{family.__name__} {name!r} is already in {taken.__module__}")
         (_shipped if is_shipped else _members).setdefault(family, {})[name] = config
         config.name = name
         return config
 
     return add
+
+
+def _is_same_source(one: type[Any], other: type[Any]) -> bool:
+    """Whether two classes are the same definition in the modules of two imports of one file."""
+    file = module_file(one.__module__)
+    is_twice = one.__module__ != other.__module__ and file == module_file(other.__module__)
+    return is_twice and file is not None and one.__qualname__ == other.__qualname__
+
+
+def module_file(name: str) -> Path | None:
+    """The resolved path of an imported module; None if it has no file."""
+    file = getattr(sys.modules.get(name), "__file__", None)
+    return Path(file).resolve() if isinstance(file, str) else None
 
 
 def lookup(family: type[Any], name: str) -> type[Any]:
@@ -142,6 +156,8 @@ def _modules_in(package: str) -> list[str]:
 def load_plugin(path: Path) -> ModuleType:
     """Import a user's file, once for each path, and return its module.
 
+    If the user has imported the file, that module is returned, so that its classes are the user's.
+
     Raises:
         FileNotFoundError: if there is no such file.
     """
@@ -151,6 +167,9 @@ def load_plugin(path: Path) -> ModuleType:
     module_name = f"plugin_{path.stem}_{abs(hash(str(path))):x}"
     if module_name in sys.modules:
         return sys.modules[module_name]
+    for name in list(sys.modules):
+        if name.rpartition(".")[2] == path.stem and module_file(name) == path:
+            return sys.modules[name]
     spec = importlib.util.spec_from_file_location(module_name, path)
     assert spec is not None
     assert spec.loader is not None  # a .py path always has one

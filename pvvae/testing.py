@@ -23,7 +23,7 @@ from arch.interface import (
 )
 from pvvae import seeding
 from pvvae.engine import recompute
-from pvvae.engine.buffers import hold_state_in_buffers
+from pvvae.engine.buffers import extra_state_line, hold_state_in_buffers
 from pvvae.errors import ConfigError
 
 __all__ = ["check_network"]
@@ -85,6 +85,8 @@ class _Check:
         """The network with slightly moved weights, so that branches which start at zero count."""
         torch.default_generator.manual_seed(0)
         network = self._config.build()
+        if line := extra_state_line(network):
+            raise ConfigError(line)
         hold_state_in_buffers(network, frozen=None)
         for parameter in network.parameters():
             parameter.data.add_(0.02 * torch.randn_like(parameter))

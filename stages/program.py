@@ -19,7 +19,8 @@ from pvvae.config.layers import Change, config_changes, found_at, typed_changes
 from pvvae.errors import ConfigError, one_line
 from pvvae.run.completeness import FINISHED, lost_weights
 from pvvae.run.data_seen import value_at
-from pvvae.run.declarations import interface_of
+from pvvae.run.declarations import PROVENANCE, interface_of
+from pvvae.run.fingerprints import plugin_in_run
 from pvvae.run.folder import is_begun, is_run, read_config
 from pvvae.run.inputs import notes_on_inputs
 from pvvae.run.interface import Interface
@@ -58,7 +59,7 @@ def load(path: Path, overrides: Sequence[str]) -> tuple[Callable[[Any], None], A
     Raises:
         ConfigError: for anything wrong with the file or the overrides.
     """
-    data, sets = codec.read_yaml(path), codec.read_overrides(overrides)
+    data, sets = _read_yaml(path), codec.read_overrides(overrides)
     return decode(_with_own_rate(codec.apply_values(data, sets), path, sets)[0], path)
 
 
@@ -168,9 +169,19 @@ def run_folder(path: Path, sets: Mapping[str, Any]) -> Path:
 
 
 def _read(path: Path, sets: Mapping[str, Any]) -> tuple[dict[str, Any], Request]:
-    data = codec.apply_values(codec.read_yaml(path), sets)
+    data = codec.apply_values(_read_yaml(path), sets)
     request = request_of(path, sets, run=Path(str(data.get("run"))))
     return data | former_folders(data, request.stated), request
+
+
+def _read_yaml(path: Path) -> dict[str, Any]:
+    """Read a config. A run's stored one has its typed plugins relative to another folder."""
+    data, run = codec.read_yaml(path), path.parent
+    if data["plugins"] and path.name == "config.yaml" and (run / PROVENANCE).is_file():
+        found = [plugin_in_run(run, name) for name in read_config(run).get("plugins") or ()]
+        if found and all(file.is_file() for file in found):
+            data["plugins"] = [str(file.resolve()) for file in found]
+    return data
 
 
 def decode(plain: Mapping[str, Any], path: Path) -> tuple[Callable[[Any], None], Any]:

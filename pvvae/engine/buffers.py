@@ -27,18 +27,10 @@ def hold_state_in_buffers(network: nn.Module, *, frozen: nn.Module | None) -> Bu
 
     Such parameters have no gradient, as in many EMA code books. ZeRO would lose their changes.
     Those of torch's own layers, except embeddings, belong to frozen networks, and stay sharded.
-
-    Raises:
-        ConfigError: if a layer has extra state, which no checkpoint holds.
     """
     made: Buffers = {}
     resting = set() if frozen is None else set(frozen.modules())
-    for name, module in network.named_modules():
-        if type(module).get_extra_state is not nn.Module.get_extra_state:
-            raise ConfigError(
-                f"{name or type(module).__name__}: checkpoints cannot hold what get_extra_state "
-                "returns; keep that state in buffers (docs/layers.md)"
-            )
+    for module in network.modules():
         is_custom = _package(module) not in ("torch", "pvvae") or isinstance(module, nn.Embedding)
         if not is_custom or not module.training or module in resting:
             continue
@@ -48,6 +40,17 @@ def hold_state_in_buffers(network: nn.Module, *, frozen: nn.Module | None) -> Bu
                 made[module, key] = parameter.detach()
                 module.register_buffer(key, made[module, key])
     return made
+
+
+def extra_state_line(network: nn.Module) -> str | None:
+    """A line about the first layer that has extra state, which no checkpoint holds."""
+    for name, module in network.named_modules():
+        if type(module).get_extra_state is not nn.Module.get_extra_state:
+            return (
+                f"{name or type(module).__name__}: checkpoints and exports lack what its "
+                "get_extra_state returns; if that changes, keep it in buffers (docs/layers.md)"
+            )
+    return None
 
 
 class TrainingState(LayerState):
@@ -66,6 +69,10 @@ class TrainingState(LayerState):
         super().__init__(network)
         self._network, self._sp_size = network, sp_size
         self._initial, self._said, self._steps = self.copy(), False, 0
+        self.is_resumed = False
+        """Whether the network was loaded from a checkpoint."""
+        if line := extra_state_line(network):
+            say(f"warning: {line}")
         self._spectral = [key for key in self.names if _is_power_iteration(*key)]
         for module in network.modules():
             if hasattr(module, "whole_clips"):  # ZeRO 3 gathers weights only around `forward`
@@ -115,14 +122,18 @@ class TrainingState(LayerState):
         self.begin_step()
 
     def _check_shapes(self) -> None:
-        """Refuse a buffer that a newly built network could not load."""
+        """Refuse a buffer that a newly built network could not load, but let a begun run go on."""
         now = LayerState(self._network)
         for key, value in now.buffers().items():
             if key not in self._initial or value.shape != self._initial[key].shape:
-                raise ConfigError(
+                line = (
                     f"the buffer {now.names[key]} gets its shape only in training, so checkpoints "
                     f"could not be loaded; register it with the shape {tuple(value.shape)}"
                 )
+                if not self.is_resumed:
+                    raise ConfigError(line)
+                if self._steps == 1:
+                    say(f"warning: {line}")
 
     def _watch_unsaved(self) -> None:
         """Warn of a value outside the checkpoint that has changed at every watched step."""

@@ -60,7 +60,7 @@ class Engine:
             name: for a run's second engine, the word that sets its logs and profiles apart.
 
         Raises:
-            ConfigError: if the GPU lacks the precision, or a layer's state cannot be saved.
+            ConfigError: if the GPU lacks the precision.
         """
         check_precision(config)
         former = hold_state_in_buffers(network, frozen=frozen)
@@ -280,6 +280,7 @@ class Engine:
         buffers = dict(self.network.named_buffers())
         for name, value in saved.untrained(buffers).items():
             buffers[name].copy_(value)
+        self.state.is_resumed = True
         self.state.begin_step()
         self._sharding.steps = self._updates = saved.steps
         self._engine.count_from(saved.steps)

@@ -20,6 +20,7 @@ from pvvae.pretrained.weight_files import LazyTensors, fill, inflate, open_tenso
 from pvvae.run import checkpoints
 from pvvae.run.checkpoints import Checkpoint
 from pvvae.run.completeness import FINISHED, lost_file, lost_weights
+from pvvae.run.fingerprints import plugin_in_run
 from pvvae.run.folder import read_config, run_of, step_of_folder
 from pvvae.run.progress import say
 
@@ -135,7 +136,7 @@ def load_run_plugins(run: Path, plain: dict[str, Any]) -> None:
     plugins = plain.get("plugins") or []
     if not isinstance(plugins, list) or not all(isinstance(one, str) for one in plugins):
         raise ConfigError(f"{run}/config.yaml: damaged: plugins must be a list of files")
-    codec.load_plugins({"plugins": plugins})
+    codec.load_plugins({"plugins": [str(plugin_in_run(run_of(run), one)) for one in plugins]})
 
 
 def load_vae_weights(

@@ -8,6 +8,7 @@ from contextlib import contextmanager
 from functools import partial
 from pathlib import Path
 from shutil import rmtree
+from typing import Any
 from uuid import uuid4
 
 from torch import Tensor, nn
@@ -109,6 +110,7 @@ def fill(network: nn.Module, tensors: Mapping[str, Tensor], *, where: str) -> No
         ConfigError: if they are those of another architecture; the message names the first tensor
             that is missing, of another shape, or without a place.
     """
+    _hide_extra_state(network, stored=tensors)
     targets = network.state_dict(keep_vars=True)
     # A checkpoint holds tied weights under only one of their names.
     stored = {id(target): name for name, target in targets.items() if name in tensors}
@@ -124,6 +126,33 @@ def fill(network: nn.Module, tensors: Mapping[str, Tensor], *, where: str) -> No
         return
     for name, target in targets.items():  # load_state_dict would read all tensors at once
         target.detach().copy_(tensors[name])
+
+
+EXTRA_STATE = "_extra_state"
+"""The end of the name under which a state dict has what a layer's ``get_extra_state`` returns."""
+
+
+def _hide_extra_state(network: nn.Module, *, stored: Mapping[str, Tensor]) -> None:
+    """Let layers keep their initial extra state, and leave it out of their state dicts.
+
+    No checkpoint holds it, and it need not be a tensor. What ``stored`` has is loaded as usual.
+    """
+    for name, module in network.named_modules():
+        has_some = type(module).get_extra_state is not nn.Module.get_extra_state
+        is_stored = f"{name}.{EXTRA_STATE}".lstrip(".") in stored
+        if has_some and not is_stored and _without_extra not in module._state_dict_hooks.values():
+            layer: Any = module
+            layer.register_state_dict_post_hook(_without_extra)
+            if type(module).set_extra_state is not nn.Module.set_extra_state:
+                layer.register_load_state_dict_pre_hook(_with_own_extra)
+
+
+def _without_extra(module: nn.Module, state: dict[str, Any], prefix: str, *_: Any) -> None:
+    state.pop(prefix + EXTRA_STATE, None)
+
+
+def _with_own_extra(module: nn.Module, state: dict[str, Any], prefix: str, *_: Any) -> None:
+    state.setdefault(prefix + EXTRA_STATE, module.get_extra_state())
 
 
 def untied(weights: Mapping[str, Tensor]) -> dict[str, Tensor]:

@@ -22,7 +22,7 @@ from pvvae.errors import ConfigError
 from pvvae.run.completeness import FINISHED, lost_file
 from pvvae.run.completeness import NOTES as RUN_NOTES
 from pvvae.run.data_seen import digest_of_index, index_digest
-from pvvae.run.declarations import interface_of
+from pvvae.run.declarations import interface_of, read_provenance
 
 # --- Resolving paths from any working folder
 
@@ -63,6 +63,24 @@ def path_in_run(run: Path, name: str) -> Path:
         if (project / name).exists():
             return project / name
     return Path(name)
+
+
+PLUGIN_PLACES = "plugins"
+"""In a run's provenance: the absolute path of each plugin that was given by a relative one."""
+
+
+def plugin_in_run(run: Path, name: str) -> Path:
+    """The file of a plugin that a run's config names, from any working folder.
+
+    A plugin that was typed on the command line is relative to the folder that it was typed in.
+    """
+    if os.path.isabs(name) or not (run / "config.yaml").is_file():
+        return Path(name)
+    if (found := path_in_run(run, name)) != Path(name):
+        return found
+    places = read_provenance(run).get(PLUGIN_PLACES)
+    place = places.get(name) if isinstance(places, dict) else None
+    return Path(place if isinstance(place, str) and os.path.isfile(place) else name)
 
 
 def places_of(name: str, *, run: Path) -> tuple[str, ...]:

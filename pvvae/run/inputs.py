@@ -26,6 +26,7 @@ from pvvae.run.fingerprints import (
     found_at,
     path_in_run,
     peek_config,
+    plugin_in_run,
     recorded,
 )
 
@@ -83,7 +84,8 @@ def inputs_of(
         found[key + "+" * sum(k.startswith(key) for k in found)] = NamedInput("code", name=name)
     for key, one in list(found.items()):
         if run is not None and not is_remote(one.name):
-            found[key] = one = replace(one, name=str(path_in_run(run, one.name)))
+            in_run = plugin_in_run if one.holds == "code" else path_in_run
+            found[key] = one = replace(one, name=str(in_run(run, one.name)))
         if one.holds == "generator" and plain.get("vae") is None:  # its own VAE decodes
             with suppress(ConfigError, KeyError, IndexError, TypeError):
                 places = read_object(Path(one.name, GENERATOR))["vae"]

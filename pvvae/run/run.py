@@ -42,7 +42,7 @@ from pvvae.run.declarations import (
     interface_of,
     read_provenance,
 )
-from pvvae.run.fingerprints import INPUTS
+from pvvae.run.fingerprints import INPUTS, PLUGIN_PLACES
 from pvvae.run.folder import (
     INHERITED,
     QUARANTINE,
@@ -89,13 +89,13 @@ def unused_plugins(config: Any, plain: Mapping[str, Any]) -> set[str]:
     rebuilds = reads_network and not interface_of(plain).trains
     if interface_of(plain).output == "denoiser" and plain.get("sampler"):
         config = dataclasses.replace(config, sampler=None)  # training only recommends that one
-    used, unused = set(_modules_of(config)), set()
+    used, unused = set(map(registry.module_file, _modules_of(config))), set()
     for name in config.plugins:
         with suppress(FileNotFoundError):
             module = registry.load_plugin(Path(name))
             choices = _choices(module)
             may_need = rebuilds and not all(hasattr(one, "only_measures") for one in choices)
-            if module.__name__ not in used and choices and not may_need:
+            if registry.module_file(module.__name__) not in used and choices and not may_need:
                 unused.add(name)
     return unused
 
@@ -238,6 +238,8 @@ class Run:
             interface = DECLARED.get(file_name(type(config)))
             declared = {INTERFACE: asdict(interface)} if interface else {}
             facts = {STOPS_COLLAPSE: True, STARTED_AT: os.path.abspath(self.folder)}
+            if typed := [name for name in config.plugins if not os.path.isabs(name)]:
+                facts[PLUGIN_PLACES] = {name: os.path.abspath(name) for name in typed}
             write_json(self.folder / PROVENANCE, provenance() | declared | facts)
         if not self.finished:  # a run that is complete asks no server
             self._record_data()

@@ -43,9 +43,11 @@ class WithExtraState(Layer):
         return self.count
 
 
-def trained(network, **keys):
+def trained(network, checkpoint=None, **keys):
     config = EngineConfig(**{"zero_stage": 2, "precision": "fp32"} | keys)
     engine = Engine(network, config=config, optimizer=OptimizerConfig(lr=1e-2), accumulation=1)
+    if checkpoint:
+        engine.load(checkpoint)
     for _ in range(4):
         engine.backward(engine(torch.ones(2, 32, dtype=engine.dtype)).float().sum())
         engine.step(lr=1e-2)
@@ -96,7 +98,6 @@ def test_state_outside_the_checkpoint_is_named_once_but_a_cache_is_not(name, cha
 @pytest.mark.parametrize(
     ("network", "line"),
     [
-        (lambda: WithExtraState(bool), "get_extra_state"),
         (lambda: Layer(lambda one: setattr(one, "late", torch.ones(2))), "late gets its shape"),
         (lambda: Layer(lambda one: torch.rand(()).item() < 0.9), "by 0 instead of skipping it"),
     ],
@@ -107,6 +108,21 @@ def test_training_and_the_public_check_refuse_the_same_layers(network, line):
         trained(network())
     with pytest.raises(AssertionError, match=line):
         checked(network)
+
+
+def test_extra_state_trains_with_a_warning_but_fails_the_public_check(capsys):
+    trained(WithExtraState(lambda one: None))
+    assert capsys.readouterr().err.count("lack what its get_extra_state returns") == 1
+    with pytest.raises(AssertionError, match="get_extra_state"):
+        checked(lambda: WithExtraState(lambda one: None))
+
+
+def test_a_run_that_began_with_a_late_buffer_continues_with_a_warning(tmp_path, capsys):
+    begun = trained(Layer(lambda one: None))
+    begun.snapshot()(tmp_path)
+    network = Layer(lambda one: setattr(one, "late", torch.ones(2)))
+    trained(network, checkpoint=tmp_path)
+    assert capsys.readouterr().err.count("warning: the buffer late gets its shape") == 1
 
 
 def test_a_clash_of_types_under_bf16_names_a_buffer_in_float32():
