@@ -58,8 +58,8 @@ FRAMES = 17
 LATENTS = ".safetensors"
 RESULT_OPTIONS = ("frames", "tile", "overlap", "no-tiles", "windows", "whole-past")
 """The options that change a reconstruction."""
-PIXEL_BYTES = 12
-"""The bytes of a pixel in float32. For a latent file, a whole clip is held in that form."""
+PIXEL_BYTES = 24
+"""The least memory for each pixel of a latent file's clip, which is held twice in float32."""
 UNKNOWN_RATE = 25
 """The frame rate of latents that record none."""
 

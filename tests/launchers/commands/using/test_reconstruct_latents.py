@@ -76,7 +76,7 @@ def test_frames_that_do_not_fit_into_memory_are_refused_at_once(told, monkeypatc
     huge = {"latents": torch.zeros(1, 4, 5, 500, 500), "shape": (17, 8000, 8000)}
     vae.save_latents(replace(vae.load_latents("z.safetensors"), **huge), "z.safetensors")
     monkeypatch.setattr(memory_budget, "room", lambda budget: 2**33)
-    assert "17 frames of 8,000 x 8,000 pixels needs at least 12.2 GiB" in told(*DECODE)
+    assert "17 frames of 8,000 x 8,000 pixels needs at least 24.3 GiB" in told(*DECODE)
 
 
 def test_progress_moves_with_every_tile():
