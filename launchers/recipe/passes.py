@@ -8,6 +8,7 @@ from typing import Any
 
 from pvvae.addresses import is_remote
 from pvvae.data.clips import DataConfig
+from pvvae.data.latents.clip_timing import overlapping_clips_of
 from pvvae.data.latents.shards import LatentDataset
 from pvvae.data.schedule import Schedule
 from pvvae.data.shards.index import PACKED_INDEX, ShardIndex
@@ -32,19 +33,23 @@ class DataUse:
 
     clips: int
     """The number of distinct clips or frames. Crops and mirror images do not count again."""
+    overlapping: int | None = None
+    """The number of clips that ``clip_step`` cuts from the same footage, if it is set."""
     drawn: int
     most_passes: int | None = None
     """Above this it is likely to memorise; None if it trains nothing."""
 
     @property
     def passes(self) -> float:
-        """How often it sees each clip."""
+        """How often it sees each distinct clip."""
         return self.drawn / self.clips
 
     @property
     def cells(self) -> tuple[str, str]:
-        """Clips and passes, for a table."""
-        return f"{self.clips:,}", f"{self.passes:,.0f}" if self.passes > 9 else f"{self.passes:.2g}"
+        """Clips and passes, for a table. Each overlapping clip counts here."""
+        clips = self.overlapping or self.clips
+        passes = self.drawn / clips
+        return f"{clips:,}", f"{passes:,.0f}" if passes > 9 else f"{passes:.2g}"
 
 
 def data_use(config: Any, earlier: Mapping[Path, Any]) -> DataUse | None:
@@ -59,10 +64,18 @@ def data_use(config: Any, earlier: Mapping[Path, Any]) -> DataUse | None:
             use = _of_vae(config, earlier)
         elif isinstance(config, DenoiserTrainingConfig):
             clips, drawn = _learned_clips(config, earlier), config.steps * config.batch
-            use = DataUse(clips=clips, drawn=drawn, most_passes=DENOISER_PASSES)
+            overlapping = _learned_overlapping(config, earlier)
+            use = DataUse(
+                clips=min(clips, overlapping or clips),
+                overlapping=overlapping,
+                drawn=drawn,
+                most_passes=DENOISER_PASSES,
+            )
         elif isinstance(config, extract_latents.Config):
             clips = encoded_clips(config, config.train, earlier)
-            use = DataUse(clips=clips, drawn=clips * config.copies)
+            overlapping = _overlapping(config, config.train, earlier)
+            drawn = (overlapping or clips) * config.copies
+            use = DataUse(clips=clips, overlapping=overlapping, drawn=drawn)
     return use if use and use.clips else None
 
 
@@ -77,8 +90,9 @@ def memorising_warning(uses: Mapping[str, DataUse | None]) -> str:
         return ""
     factor, name, use = max(excess, key=lambda one: one[0])
     others = f" ({len(excess)} runs are)" if len(excess) > 1 else ""
+    clips = "distinct clips" if use.overlapping else "clips"
     return (
-        f"{name}: makes {use.passes:,.0f} passes over {use.clips:,} clips, and is likely to "
+        f"{name}: makes {use.passes:,.0f} passes over {use.clips:,} {clips}, and is likely to "
         f"memorise them{others}; use about {factor * use.clips:,.0f} clips or fewer steps, and "
         "judge by the held-out scores"
     )
@@ -121,6 +135,22 @@ def _learned_clips(config: DenoiserTrainingConfig, earlier: Mapping[Path, Any]) 
     if isinstance(making, extract_latents.Config):
         return encoded_clips(making, config.subset or making.train, earlier)
     return 0 if config.subset else LatentDataset(Path(latents, "train")).unique
+
+
+def _overlapping(
+    config: extract_latents.Config, folder: str, earlier: Mapping[Path, Any]
+) -> int | None:
+    stored = _stored(folder, earlier) if config.clip_step else None
+    return None if stored is None else config.overlapping_clips(stored)
+
+
+def _learned_overlapping(config: DenoiserTrainingConfig, earlier: Mapping[Path, Any]) -> int | None:
+    if not isinstance(config.latents, str):
+        return None
+    making = earlier.get(Path(config.latents).absolute())
+    if isinstance(making, extract_latents.Config):
+        return _overlapping(making, config.subset or making.train, earlier)
+    return overlapping_clips_of(Path(config.latents))
 
 
 def _clips(

@@ -23,7 +23,8 @@ def overlapping_counts(
 
     A shot of unknown length, which is given as 0, counts as one clip.
     """
-    return np.maximum(lengths - spans, 0) // step + 1
+    counts: NDArray[np.int64] = np.maximum(lengths - spans, 0) // step + 1
+    return counts
 
 
 class Shots:
