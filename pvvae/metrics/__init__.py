@@ -8,6 +8,7 @@ metric of your own, see ``plugins``. The evaluation loops are in ``pvvae.workflo
 - ``fvd.py`` (FVD and KVD, on the network in ``i3d.py``), ``inception_score.py`` and ``motion.py``
   score sets of videos. ``latent_statistics.py`` measures latents.
 - ``intervals.py`` gives confidence intervals, ``results.py`` defines ``results.json``, and
-  ``closing_line.py`` words the summary that a stage prints at its end.
+  ``closing_line.py`` words the summary that a stage prints at its end. ``still_samples.py`` adds
+  to it if a generator's samples hardly move.
 - ``weight_catalog.py`` lists the metrics' pretrained weights, which ``weight_loading.py`` fetches.
 """

@@ -4,8 +4,10 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
+from pvvae.config.reading import read_object
 from pvvae.metrics.results import FILE
 from pvvae.metrics.score_catalog import PLUGIN_PREFIX, SCORES, ScoreEntry, formatted
+from pvvae.metrics.still_samples import stillness
 from pvvae.run.folder import is_in_overfitting_test, read_metrics
 
 LEAST_MOTION = 0.15
@@ -103,6 +105,9 @@ def _result(lines: Sequence[Line], folder: Path) -> tuple[str, Path]:
             return str(last["verdict"]), folder / "index.html"
         case "shown":
             return f"reconstructed {_count(last['clips'], 'clip')}", folder / "clips"
+        case "generation" if not memorises and (folder / FILE).is_file():
+            still = stillness(read_object(folder / FILE)).removesuffix(".")
+            return ". ".join(filter(None, (_evaluation(last), still))), folder / FILE
     return "" if memorises else _evaluation(last), folder / FILE
 
 

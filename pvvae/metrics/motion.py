@@ -14,6 +14,7 @@ from itertools import pairwise
 import cv2
 import numpy as np
 import torch
+from numpy.typing import NDArray
 from torch import Tensor
 
 from pvvae.metrics.intervals import jackknife_interval
@@ -64,6 +65,40 @@ def _histograms(field: Tensor) -> Tensor:
     weights = torch.log2(1 + torch.hypot(x, y)).double()
     sums = torch.bincount(bins.flatten(), weights.flatten(), minlength=CELLS**2 * DIRECTIONS)
     return (100 * CELLS**2 * sums / x.numel()).float()
+
+
+# --- Movement
+
+MOVEMENT_SPAN, MOVEMENT_EVERY = 3, 5
+"""The frames that each flow spans, and those from one flow's start to the next. Ours: a longer span
+loses track of fast motion, and a shorter one mistakes more flicker for motion."""
+EXPLAINED_CHANGE, SMOOTHING = 2.0, 2.0
+"""The grey levels of a pixel's change that its flow must explain, and the deviation in pixels of
+the Gaussian that smooths changes. Ours: noise and flicker then have almost no movement."""
+
+
+def movement(clip: Tensor) -> Tensor:
+    """How much of a uint8 clip (T, H, W, 3) moves, and how fast; it needs at least five frames.
+
+    This is the mean length of the optical flow over all pixels, in percent of the frame's side per
+    frame. A pixel counts as 0 unless its flow explains a change, because the flow of flat or noisy
+    areas is only a guess. The first frame is left out, since a causal VAE decodes it differently.
+    """
+    pixels, lengths = np.dstack(np.meshgrid(*[np.arange(SIDE, dtype=np.float32)] * 2)), []
+    for start in range(1, len(clip) - MOVEMENT_SPAN, MOVEMENT_EVERY):
+        first, last = grey_frames(clip[[start, start + MOVEMENT_SPAN]])
+        flow = flow_search().calc(first, last, None)  # type: ignore[call-overload]
+        x, y = np.moveaxis(pixels + flow, -1, 0)
+        warped = cv2.remap(last, x, y, cv2.INTER_LINEAR, borderMode=cv2.BORDER_REPLICATE)
+        moves = _change(first, last) - _change(first, warped) > EXPLAINED_CHANGE
+        lengths.append((np.linalg.norm(flow, axis=-1) * moves).mean(dtype=np.float64))
+    return torch.tensor(100 * float(np.mean(lengths)) / (SIDE * MOVEMENT_SPAN))
+
+
+def _change(one: "cv2.typing.MatLike", other: "cv2.typing.MatLike") -> NDArray[np.float32]:
+    """The local size of the difference between two grey frames, without its finest noise."""
+    difference = cv2.GaussianBlur(one.astype(np.float32) - other, (0, 0), SMOOTHING)
+    return np.asarray(cv2.GaussianBlur(np.abs(difference), (0, 0), SMOOTHING), np.float32)
 
 
 # --- Motion explained

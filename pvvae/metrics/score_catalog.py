@@ -172,6 +172,9 @@ SCORES: Mapping[str, ScoreEntry] = {
         form=".2f",
         parts=("steadiness",),
     ),
+    "movement": ScoreEntry(
+        label="Movement", in_study="movement", unit="% of the side per frame", form=".2f"
+    ),
     "psnr_lost": ScoreEntry(label="PSNR lost", unit="dB", better="lower", form="+.2f"),
     "linear_share": ScoreEntry(label="Share of latents linear in the control's", form=".3f"),
     "seam_ratio": ScoreEntry(label="Seam ratio", form=".2f", parts=("psnr",)),

@@ -4,6 +4,7 @@ from collections.abc import Mapping, Sequence
 from contextlib import closing
 from dataclasses import dataclass, replace
 from pathlib import Path
+from statistics import fmean
 from typing import Any
 
 import numpy as np
@@ -18,6 +19,8 @@ from pvvae.denoiser.samples import find_samples, read_labels, read_sample
 from pvvae.errors import ConfigError
 from pvvae.metrics.fvd import FVD, KnownFeatures
 from pvvae.metrics.inception_score import C3D, I3D_K400, Classifier, InceptionScore
+from pvvae.metrics.intervals import mean_interval
+from pvvae.metrics.motion import movement
 from pvvae.metrics.plugin_scorer import PluginScorer
 from pvvae.metrics.plugins.interface import check_metrics
 from pvvae.metrics.results import FILE, Results, Value
@@ -233,6 +236,8 @@ def _measure(
                 if kind not in row:
                     row[kind] = videos.features_of(one)
                     row |= judges.row(one, real=False, prefix=PREFIXES[kind])
+                if not real.shows_balls:
+                    row[f"{kind}_movement"] = movement(one[0])
                 if config.steadiness:
                     row[f"{kind}_velocities"] = velocities(one)
                 if config.metrics:
@@ -306,6 +311,7 @@ def _results(
         **judges.protocol,
         **_sampling(Path(config.samples)),
     }
+    metrics |= _movement(rows, seed=config.seed)
     if config.steadiness:
         metrics |= _steadiness(rows, seed=config.seed)
         protocol["steadiness"] = STEADINESS_PROTOCOL
@@ -335,6 +341,19 @@ def _results(
             **({"held_out_clips": held_out.protocol()} if held_out else {}),
         },
     )
+
+
+def _movement(rows: Sequence[ItemRow], *, seed: int) -> dict[str, Value]:
+    """The mean movement of every kind of clip that was measured.
+
+    It has no settings, so it adds nothing to the protocol, and earlier results stay comparable.
+    """
+    metrics = {}
+    for kind, prefix in PREFIXES.items():
+        if found := [float(row[key]) for row in rows if (key := f"{kind}_movement") in row]:
+            interval = mean_interval(found, seed=seed)
+            metrics[f"{prefix}movement"] = Value(value=fmean(found), interval=interval)
+    return metrics
 
 
 def _steadiness(rows: Sequence[ItemRow], *, seed: int) -> dict[str, Value]:

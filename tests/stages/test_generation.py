@@ -64,7 +64,7 @@ def test_samples_of_no_class_have_no_inception_score(samples):
             (samples / "labels.json").write_text(json.dumps(labels))
             (samples.parent / "run/finished.json").unlink()
         found = evaluate(samples)
-        assert sorted(found["metrics"]) == ["fvd", "kvd"]
+        assert sorted(found["metrics"]) == ["fvd", "kvd", "movement", "real_movement"]
         assert found["counts"] == {"real": 3, "samples": 3, "skipped": 0}
         assert found["weights"].keys() == {"i3d"}
         assert "3 clips, fewer than I3D's 400 features" in found["metrics"]["fvd"]["note"]

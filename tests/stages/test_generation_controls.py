@@ -1,6 +1,7 @@
 """The FVD of samples stands beside that of an untrained denoiser and of reconstructions."""
 
 import json
+import shutil
 
 import numpy as np
 import pytest
@@ -11,6 +12,7 @@ from pvvae.data.held_out import held_out_clips
 from pvvae.data.video.pixels import to_pixels, to_uint8
 from pvvae.denoiser import generator
 from pvvae.errors import ConfigError
+from pvvae.metrics.closing_line import closing_line
 from pvvae.pretrained.denoisers import denoiser_config
 from pvvae.pretrained.vae_source import open_vae
 from pvvae.run.items import ItemResults
@@ -74,8 +76,20 @@ def test_controls_add_metrics_and_change_no_other(measure):
     controls = found.pop("untrained_fvd"), found.pop("reconstruction_fvd")
     held_out = {found.pop(key) for key in list(found) if key.endswith("held_out_fvd")}
     assert len(held_out) == 4
+    assert min(found.pop(f"{kind}_movement") for kind in ("untrained", "reconstruction")) >= 0
     assert found == measure(name="without")
     assert len({found["fvd"], *controls}) == 3
+
+
+@pytest.mark.parametrize("frozen", [True, False])
+def test_only_frozen_samples_end_with_a_warning(frozen, measure, runs, shards, tmp_path):
+    samples = shutil.copytree(runs / "samples", tmp_path / "samples")
+    real = held_out_clips(shards / "train", frames=17, height=32, width=32)
+    for path, clip in zip(sorted(samples.glob("clips/*.npy")), real, strict=False):
+        np.save(path, clip.frames[:1].repeat(17, axis=0) if frozen else clip.frames)
+    measure(f"samples={samples}")
+    warning = "The samples hardly move: they have 0% of the real clips' movement. The likely remedy"
+    assert (warning in closing_line(tmp_path / "run")) == frozen
 
 
 @pytest.mark.parametrize("words", [[], ["frames=13"], ["frames=17", "known=2"]])
