@@ -63,7 +63,7 @@ def test_the_report_plots_the_scores_over_steps_and_hours_and_draws_the_paths(ru
     page = (runs / "report/index.html").read_text()
     for score in BALL_SCORES.values():
         assert page.count(f"<figcaption>{score.label}") == 2
-    assert page.count("A sample with its paths") == 4 and "This world is synthetic" in page
+    assert page.count("A sample with its paths") == 4 and "The scenes are synthetic" in page
 
 
 def test_the_clean_target_bounds_its_loss_and_its_export_gives_the_same_samples(runs):

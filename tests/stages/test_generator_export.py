@@ -96,4 +96,4 @@ def test_a_pushed_generator_samples_from_the_hub(project):
     assert done.returncode == 0, done.stderr
     assert np.abs(clips(Path("fetched/.run")).astype(int) - sample("--num", 1)).max() <= 1
     card = hub.files["someone/flat"]["README.md"].decode()
-    assert "| Frames a second | 25 |" in card and '"green"' in card
+    assert "| Frames per second | 25 |" in card and '"green"' in card

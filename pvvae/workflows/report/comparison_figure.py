@@ -36,7 +36,9 @@ class FigureConfig:
     def __post_init__(self) -> None:
         for clip in self.clips:
             if isinstance(clip, str) and clip != TEXT:
-                raise ConfigError(f"figure.clips: a clip is a number or {TEXT!r}, got {clip!r}")
+                raise ConfigError(
+                    f"figure.clips: a clip must be a number or {TEXT!r}, got {clip!r}"
+                )
         _check_places(self.crops, self.clips, key="figure.crops")
 
     @property
@@ -114,7 +116,7 @@ def _rows(band: Band) -> list[_Row]:
             None if p is None else p[top : top + side, left : left + side] for p in band.pictures
         ]
         factor = max(1, SIDE // side)
-        caption = f"{side} x {side} pixels at ({left}, {top}), each {factor} x {factor}"
+        caption = f"{side} x {side} pixels at ({left}, {top}), enlarged {factor}x"
         rows.append(_Row(tuple(None if c is None else enlarged(c, factor) for c in cut), caption))
     return rows
 
@@ -152,4 +154,6 @@ def check_inside(crops: Sequence[FigureCrop], *, frames: int, size: int) -> None
 def _check_places(crops: Sequence[FigureCrop], shown: Sequence[int | str], *, key: str) -> None:
     for place in crops:
         if place[0] not in shown:
-            raise ConfigError(f"{key}: {list(place)} is of {place[0]!r}, which is not shown")
+            raise ConfigError(
+                f"{key}: {list(place)} refers to clip {place[0]!r}, which is not shown"
+            )

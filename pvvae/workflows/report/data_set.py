@@ -172,7 +172,7 @@ def _edge(count: int, edges: Sequence[int]) -> str:
 # --- The table of buckets
 
 BUCKET_HEADINGS = (
-    *("clips that fit", "too short", "too slow", "too small", "not known"),
+    *("clips that fit", "too short", "too slow", "too small", "unknown"),
     *("clips in a batch", "drawn", "million pixels", "pixel budget", "TFLOP"),
 )
 EVEN = 1.05
@@ -235,9 +235,10 @@ def bucket_table(
         chosen = [folders[i] for i in serving([folder for folder, _ in folders], one.bucket)]
         shares = sum(folder.weight for folder, _ in chosen)
         for folder, index in chosen:
-            name = f"{one.bucket.frames} frames of {one.bucket.width} x {one.bucket.height}"
+            length = "images" if one.bucket.is_image else f"{one.bucket.frames} frames"
+            name = f"{length} of {one.bucket.width} x {one.bucket.height}"
             if len(folders) > 1:
-                name += f" of {index.where}"
+                name += f" from {index.where}"
             drawn = one.bucket.weight / weights * folder.weight / shares
             found = members(index, one.bucket, stride=stride, fps=fps)
             cells = _cells(one, found, drawn=drawn, budget=budget)
@@ -259,13 +260,13 @@ def balance(own: float, *, one_bucket: float) -> str:
         one_bucket: the same if all micro-batches of a step have one bucket.
     """
     text = (
-        "Where each micro-batch has a process of its own, the one with the most work in a step has "
+        "If each micro-batch has its own process, the busiest process of a step computes "
         f"{own:.2f} times the mean FLOPs"
     )
     if own > EVEN and one_bucket < own:
         text += (
-            ", and the others wait for it; with <code>data.bucket_per=step</code> it has "
-            f"{one_bucket:.2f} times"
+            ", and the others wait for it. With <code>data.bucket_per=step</code>, that factor is "
+            f"{one_bucket:.2f}"
         )
     return f"<p>{text}.</p>"
 
@@ -330,7 +331,7 @@ def write_page(
                 key=f"clips-{part.name}",
                 head=f"Clips: {part.name}",
                 body=_sheet(part.index),
-                lead="The middle frame of clips from all over the folder.",
+                lead="These are the middle frames of clips from all over the folder.",
             ),
         )
     ]
@@ -341,11 +342,11 @@ def write_page(
             body=bucket_table(folders, buckets, stride=stride, fps=fps) + balance
             if buckets
             else "",
-            lead="Which of the clips that are trained on each batch of the config can have. The "
-            "pixel budget is that of the batch with the most pixels.",
+            lead="The table counts the training clips that fit each resolution bucket of the "
+            "config. The pixel budget compares a bucket's batch with the largest batch.",
         ),
         Section(key="counts", head="Counts", body="".join(map(_counts, parts))),
-        Section(key="alike", head="Looking the same", body=_alike(parts)),
+        Section(key="alike", head="Near-duplicates", body=_alike(parts)),
         Section(key="rejects", head="Left out", body="".join(map(_rejects, parts))),
     ]
     text = shell(
@@ -362,8 +363,8 @@ def write_page(
 def _headline(part: DataFacts) -> str:
     size = sum(shard.size for shard in part.index.shards)
     tiles = (
-        (f"{len(part.index):,}", "", f"clips of {part.sources:,} videos and images"),
-        (f"{part.seconds / 3600:.2f}", "h", "all clips together"),
+        (f"{len(part.index):,}", "", f"clips from {part.sources:,} videos and images"),
+        (f"{part.seconds / 3600:.2f}", "h", "total length"),
         (f"{size / 1e9:.2f}", "GB", f"in {part.index.num_shards:,} shards"),
     )
     body = "".join(
@@ -402,17 +403,17 @@ def _counts(part: DataFacts) -> str:
     tables = (
         ("Length", sorted(part.lengths.items(), key=_first_number)),
         ("Width x height", part.sizes.most_common()),
-        ("Aspect", part.shapes.most_common()),
-        ("Rate", part.rates.most_common()),
-        ("Cuts in a video", sorted(part.cuts.items(), key=_first_number)),
+        ("Aspect ratio", part.shapes.most_common()),
+        ("Frame rate", part.rates.most_common()),
+        ("Cuts per video", sorted(part.cuts.items(), key=_first_number)),
         ("Frames from one key frame to the next", sorted(part.keys.items(), key=_first_number)),
-        ("Clips of a class", classes.most_common()),
+        ("Clips per class", classes.most_common()),
     )
     body = "".join(_bars(head, rows) for head, rows in tables if rows)
     lines = f"<p>Captions: {escape(part.captions)}.</p>"
     if part.enlarged:
         of = f"{part.enlarged:,} of {part.sources:,}"
-        lines += f"<p>{of} videos and images were enlarged when packed.</p>"
+        lines += f"<p>{of} videos and images were enlarged when they were prepared.</p>"
     if part.copies:
         lines += f"<p>{part.copies:,} clips are left out, since they look like held-out ones.</p>"
     lines += "".join(f'<p class="notice">{escape(line)}</p>' for line in part.flaws)
@@ -448,8 +449,8 @@ def _alike(parts: Sequence[DataFacts]) -> str:
     both = [names for names in groups if len({places[name] for name in names}) > 1]
     lines = "".join(f"<li>{escape(', '.join(names))}</li>" for names in groups[:REJECTS])
     warning = (
-        f"<p>Both trained on and held out: {len(both):,}, such as {escape(', '.join(both[0]))}. "
-        "What is measured on those was learned.</p>"
+        f"<p>In {len(both):,} of these groups, such as {escape(', '.join(both[0]))}, a held-out "
+        "video resembles a training video. Scores on such videos are too optimistic.</p>"
         if both
         else ""
     )
@@ -466,7 +467,11 @@ def _rejects(part: DataFacts) -> str:
         f"<tr><th>{escape(reject.source)}</th><td>{escape(reject.reason)}</td></tr>"
         for reject in rejects[:REJECTS]
     )
-    more = f"<p>and {len(rejects) - REJECTS:,} more</p>" if len(rejects) > REJECTS else ""
+    more = (
+        f"<p>Another {len(rejects) - REJECTS:,} are not listed.</p>"
+        if len(rejects) > REJECTS
+        else ""
+    )
     return (
         f"<h3>{escape(part.name)}: {len(rejects):,}</h3><ul>{reasons}</ul>"
         f'<div class="wide"><table>{rows}</table></div>{more}'

@@ -27,9 +27,9 @@ from pvvae.workflows.pages.html_shell import Section
 SHOWN = 12
 STILLS = 5
 LEAD = (
-    "These clips come from the stage's own loader, with its seed. In training, they are the first "
-    "of each step. An outline marks the crop in its source. Amber marks what is withheld from the "
-    "encoder, and must be predicted."
+    "These clips come from the stage's own loader, with its seed. For a training stage, each is "
+    "the first clip of its step. An outline marks the crop in the source video. Amber marks what "
+    "is withheld from the encoder and must be predicted."
 )
 
 
@@ -84,7 +84,7 @@ def _outlined(data: TrainingClips, sample: int, chosen: Augmentation) -> Frames:
 def fed_section(clips: Sequence[FedClip]) -> Section:
     """A row for each clip, with its source, the clip in motion, and some of its frames."""
     body = "".join(map(_figure, clips))
-    return Section(key="fed", head="What the stage is fed", lead=LEAD, body=body)
+    return Section(key="fed", head="The stage's input", lead=LEAD, body=body)
 
 
 def _figure(clip: FedClip) -> str:

@@ -25,8 +25,8 @@ tags: [video, autoencoder, vae, pv-vae]
 
 # {title}
 
-A video VAE that turns clips into latents and back{taught}.
-Made with PV-VAE, the training system for "Video Generation with Predictive Latents".
+This video VAE turns clips into latents and back.{taught}
+It was made with PV-VAE, the training system for "Video Generation with Predictive Latents".
 
 ## Use
 
@@ -40,7 +40,7 @@ pixels = vae.decode(latents).sample
 
 ```sh
 pvvae reconstruct in.mp4 out.mp4 --run hub:{repo}
-pvvae train CONFIG.yaml init=hub:{repo}          # train it on
+pvvae train CONFIG.yaml init=hub:{repo}          # continue its training
 ```
 
 | | |
@@ -49,17 +49,17 @@ pvvae train CONFIG.yaml init=hub:{repo}          # train it on
 
 ## Training
 
-| Stage | Steps | Hours in steps | Data |
+| Stage | Steps | Hours of training | Data |
 |---|---|---|---|
 {stages}
 
 {commands}
 
-## Measured
+## Results
 
 {figures}
 """
-NOTHING = "Nothing was measured of it on held-out clips."
+NOTHING = "This model has not been evaluated on held-out clips."
 
 
 def model_card(run: Path, config: AutoencoderConfig, *, repo: str, step: int) -> str:
@@ -77,7 +77,9 @@ def model_card(run: Path, config: AutoencoderConfig, *, repo: str, step: int) ->
     parts = {
         "title": repo.partition("/")[2],
         "repo": repo,
-        "taught": ", taught to predict frames that were withheld from it" if dropped else "",
+        "taught": " It was trained to predict frames that were withheld from its encoder."
+        if dropped
+        else "",
         "facts": "\n".join(f"| {name} | {value} |" for name, value in _vae_facts(config).items()),
         "stages": "\n".join(_row(r, step if r is records[-1] else r.steps) for r in records),
         "commands": code_block("\n".join(_commands(records)), "sh"),
@@ -107,9 +109,9 @@ def _vae_facts(config: AutoencoderConfig) -> dict[str, str]:
         "Height, width": f"multiples of {space}",
         "Training crops": ", ".join(f"{h} x {w}" for h, w in config.trained_sizes)
         or "not recorded",
-        "Latents": f"{config.z_dim} channels; {time} frames of {space} x {space} pixels a cell",
+        "Latents": f"{config.z_dim} channels for every {time} frames of {space} x {space} pixels",
         "Statistics of latents": markdown_escaped(
-            config.latents_measured_on or "not measured: mean 0, deviation 1"
+            config.latents_measured_on or "not measured, so mean 0 and deviation 1 are assumed"
         ),
     }
 
@@ -133,7 +135,7 @@ def _figures(record: RunRecord, step: int) -> str:
     values = {HELD_OUT[name]: lines[-1][name] for name in HELD_OUT if lines and name in lines[-1]}
     if values:
         rows = [f"| {s.label} | {v:.4g} {s.unit} |" for s, v in values.items() if v is not None]
-        head = f"Held-out clips of training, after {lines[-1]['step']:,} steps:"
+        head = f"Validation on held-out clips after {lines[-1]['step']:,} training steps:"
         tables.append("\n".join([head, "", "| | |", "|---|---|", *rows]))
     return "\n\n".join(tables)
 
@@ -171,7 +173,7 @@ def _evaluated(record: RunRecord) -> str:
 
 MOST_CLASSES = 20
 """Classes that the card lists; ours."""
-WARP = "a warp along classical optical flow, which follows a moving camera without training"
+WARP = "a warp based on classical optical flow, which follows a moving camera without training"
 GENERATOR_CARD = """\
 ---
 library_name: pvvae
@@ -180,8 +182,8 @@ tags: [video, video-generation, diffusion, pv-vae]
 
 # {title}
 
-A latent diffusion model for video, with its VAE. Made with PV-VAE, the training system for "Video
-Generation with Predictive Latents".
+This is a latent diffusion model for video, with its VAE. It was made with PV-VAE, the training
+system for "Video Generation with Predictive Latents".
 
 ## Use
 
@@ -226,7 +228,7 @@ def generator_card(
         text += f"\n## Classes\n\n```json\n{listed}\n```\n{more}"
     if step is not None:
         commands = "\n".join(typed_commands(Path(generator.name)))
-        text += f"\n## Training\n\nThe weights are of step {step:,}.\n\n```sh\n{commands}\n```\n"
+        text += f"\n## Training\n\nThe weights are from step {step:,}.\n\n```sh\n{commands}\n```\n"
     return text
 
 
@@ -240,7 +242,7 @@ def _generator_facts(generator: Generator, vae: AutoencoderConfig) -> dict[str, 
         method += f" (with the plugin `{Path(sampler.solver.plugin).name}`; otherwise euler)"
     return {
         "Training clips": f"{frames} frames of {columns * space} x {rows * space} pixels",
-        "Frames a second": f"{facts.playback_fps:g}" if facts.playback_fps else "not recorded",
+        "Frames per second": f"{facts.playback_fps:g}" if facts.playback_fps else "not recorded",
         "Networks": f"`{facts.denoiser.name}` on {channels} channels of `{vae.backbone.name}`",
         **({"Built-in motion": WARP} if codec.encode(facts.denoiser).get("warp") else {}),
         **({"Text encoder": f"`{Path(facts.text.model).name}`"} if facts.text else {}),

@@ -33,8 +33,8 @@ header { padding: 2rem 0 0; } #clips { padding-top: 1rem; }
 </style>"""
 PURPOSE = (
     "These clips are <b>memorised on purpose</b>. The VAE and Latte started from random weights "
-    "and saw nothing else, so this tests the chain from videos to an exported model, and says "
-    "nothing about quality on other videos."
+    "and saw nothing else. The test checks every stage from the videos to an exported model, but "
+    "says nothing about the quality on other videos."
 )
 
 
@@ -59,8 +59,9 @@ def overfit_page(
         Section(
             key="stages",
             head="Stages",
-            lead="The share of the source that the worst clip explains: 1 is exact, and 0 is a "
-            "plain colour, a grey copy or a frozen frame.",
+            lead="Each score is the share of the source that is reproduced in the worst clip. An "
+            "exact copy scores 1. A plain colour scores 0 for the picture, a grey copy scores 0 "
+            "for colour, and a frozen frame scores 0 for motion.",
             body=_table(outputs, controls),
         ),
     ]

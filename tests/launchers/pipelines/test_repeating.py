@@ -176,7 +176,7 @@ def test_status_and_report_do_not_show_samples_of_earlier_weights(capsys):
     assert cli.main(["train", f"{RUNS}/latte/config.yaml", "steps=6"]) == 0
     assert cli.main(["status", "runs"]) == 0
     assert re.search(r"generate +outdated .* step 4 to that of 6", capsys.readouterr().out)
-    assert "Generated videos" not in (text := page()) and "Outdated and left out" in text
+    assert "Generated videos" not in (text := page()) and "outdated and left out" in text
 
 
 def test_new_videos_change_nothing_until_the_user_has_chosen(started, capsys):

@@ -125,10 +125,10 @@ def test_packaged_clips_stand_in_for_data_that_are_not_here_and_the_title_says_s
             {"subjects": [{"name": "A b", "vae": "cnn"}, {"name": "a_b", "vae": "cnn"}]},
             "subjects: 'A b' and 'a_b' would share the folder a_b",
         ),
-        ({"figure": {"clips": ["texts"]}}, "figure.clips: a clip is a number or 'text'"),
+        ({"figure": {"clips": ["texts"]}}, "figure.clips: a clip must be a number or 'text'"),
         (
             {"figure": {"clips": [0], "crops": [[1, 0, 0, 0, 8]]}},
-            "figure.crops: [1, 0, 0, 0, 8] is of 1, which is not shown",
+            "figure.crops: [1, 0, 0, 0, 8] refers to clip 1, which is not shown",
         ),
         (
             {"figure": {"clips": [0], "crops": [[0, 0, 30, 0, 8]]}},

@@ -84,8 +84,8 @@ def comparison(paths: Sequence[Path], *, format: str = "text", anyway: bool = Fa
     differing = all_differences(named)
     if differing and not anyway:
         raise ConfigError(
-            f"these were measured by different protocols: {'; '.join(differing)}. "
-            "--anyway puts them side by side, with marks"
+            f"these results were measured with different protocols: {'; '.join(differing)}. "
+            "Add --anyway to compare them, with the affected scores marked"
         )
     scores = (*SCORES, *HELD_OUT, *plugin_scores(columns))
     table = make_table(
@@ -173,8 +173,8 @@ def _results_below(folder: Path) -> dict[str, dict[str, Any]]:
         found = _last_held_out(records[0])
     if not found:
         raise ConfigError(
-            f"{folder}: nothing to compare yet: no {FILE} of an evaluation, "
-            "and no held-out values of a training run"
+            f"{folder}: nothing to compare yet, since it holds neither an evaluation's {FILE} "
+            "nor a training run's held-out scores"
         )
     return found
 

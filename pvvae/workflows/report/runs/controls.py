@@ -38,7 +38,10 @@ CONTROLLED = {
         "predicted_motion_explained",
         "position_error",
     ),
-    GENERATION: (*BALL_SCORES, "fvd", "held_out_fvd", "motion_distance", "steadiness", "speed"),
+    GENERATION: (
+        *BALL_SCORES,
+        *("fvd", "held_out_fvd", "motion_distance", "steadiness", "speed", "movement"),
+    ),
     CONTINUATION: ("motion_explained", "fvd"),
 }
 """By stage, the metrics that can have controls."""
@@ -49,7 +52,7 @@ MARGINS |= {"predicted_motion_explained": 0.1, "steadiness": 0.1}
 """Differences that decide nothing on one clip; they shrink with the root of the number of clips.
 A Fréchet distance's is 60% of the larger value, and any other score's is 10%. Ours: a rule of
 thumb, since the stored intervals are not those of paired differences."""
-UNCLEAR = "does not clearly differ from"
+UNCLEAR, TIES = "does not clearly differ from", "ties with"
 
 
 def control_table(subject: ScoredSubject) -> Table | None:
@@ -73,19 +76,26 @@ def control_verdicts(found: Found, *, only_losses: bool = False) -> list[str]:
         (GENERATION, STEP_ZERO, "an untrained denoiser"),
     ):
         theirs = _of_control(found, stage, prefix)
-        compared: dict[str, list[str]] = {"loses to": [], "only ties": [], "beats": [], UNCLEAR: []}
+        compared: dict[str, list[str]] = {"loses to": [], TIES: [], "beats": [], UNCLEAR: []}
         for name, score in zip(CONTROLLED[stage], _scores(stage), strict=True):
             if verb := _verb(name, score, found, theirs):
-                values = f"{score.text(found)} against {score.text(theirs)} {score.unit}"
-                compared[verb].append(f"{score.title} ({values.strip()})")
+                compared[verb].append(_with_values(score, found, theirs))
         clauses: list[str] = []
         for verb, scores in compared.items():
             if scores and not (only_losses and verb != "loses to"):
-                words = f"{verb} {'it' if clauses else control}"
+                words = f"{verb} {'that baseline' if clauses else control}"
                 emphasised = words if verb in ("beats", UNCLEAR) else f"<b>{words}</b>"
-                clauses.append(f"{emphasised} in {', '.join(scores)}")
-        verdicts += ["; it ".join(clauses)] if clauses else []
+                listed = " and ".join(filter(None, (", ".join(scores[:-1]), scores[-1])))
+                clauses.append(f"{emphasised} in {listed}")
+        verdicts += [". It ".join(clauses)] if clauses else []
     return verdicts
+
+
+def _with_values(score: Score, found: Found, control: Found) -> str:
+    """A score's name as it stands within a sentence, and both of its values."""
+    title = score.title[0].lower() + score.title[1:] if score.title[1].islower() else score.title
+    unit = f", both {score.unit}" if score.unit.startswith("×") else f" {score.unit}".rstrip()
+    return f"{title} ({score.text(found)} against {score.text(control)}{unit})"
 
 
 def _verb(name: str, score: Score, found: Found, control: Found) -> str:
@@ -93,7 +103,7 @@ def _verb(name: str, score: Score, found: Found, control: Found) -> str:
     if ours is None or theirs is None or score.better is None:
         return ""
     if score.text(found) == score.text(control):
-        return "only ties"
+        return TIES
     counts = at(score.source, "counts")(found) or {}
     is_frechet = name.endswith(("fvd", "motion_distance"))
     margin = MARGINS.get(name, (0.6 if is_frechet else 0.1) * max(ours, theirs))

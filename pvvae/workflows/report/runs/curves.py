@@ -92,7 +92,7 @@ def _short(value: float) -> float | None:
 
 SIZE = (3.1, 2.0)
 """The width and height of a plot in inches. Ours: four fit side by side on the page."""
-FRAME = "frame; lines between groups"
+FRAME = "frame (lines separate the groups)"
 Drawn = Literal["line", "points", "both", "floor", "real"]
 LEGEND = {"line": "line: training", "points": "dot: held out", "both": "dot: held out"}
 
@@ -184,22 +184,24 @@ PANELS = (
         for name in ("cell_pattern", "flicker", "psnr_flicker", "first_frame_shift")
     ),
     Panel(title=HELD_OUT["kl"].label, name="kl", log=True),
-    Panel(title="Share of the code book in use", name="code_usage"),
+    Panel(title="Share of the codebook in use", name="code_usage"),
     Panel(title="Perplexity of the codes", name="code_perplexity", log=True),
     Panel(title="GAN loss of the decoder", name="gan"),
     Panel(title="Discriminator loss", name="discriminator"),
     Panel(title=HELD_OUT["flow"].label, name="flow", log=True),
-    Panel(title="Use of text; dashed: its lower bound", name="text_gain", floor="text_gain_low"),
+    Panel(
+        title="Gain from captions; dashed: its lower bound", name="text_gain", floor="text_gain_low"
+    ),
     Panel(title="Largest attention logit", name="attention_logit", log=True),
     Panel(
-        title="FVD of samples; dashed: of reconstructions",
+        title="FVD of samples; dashed: reconstructions",
         name="fvd",
         log=True,
         floor="fvd_floor",
         costly=True,
     ),
     Panel(
-        title="Motion distance of samples; dashed: of reconstructions",
+        title="Motion distance of samples; dashed: reconstructions",
         name="motion_distance",
         log=True,
         floor="motion_distance_floor",
@@ -266,7 +268,9 @@ def cost_plots(groups: Sequence[RunGroup], stage: str) -> list[tuple[str, str]]:
         ]
         if series:
             name = f"{stage}-{panel.name}-hours"
-            svg = draw(series, name=name, xlabel="GPU-hours in steps", log=panel.log, whole=False)
+            svg = draw(
+                series, name=name, xlabel="GPU-hours of training", log=panel.log, whole=False
+            )
             plots.append((panel.title, svg))
     return plots
 
@@ -345,12 +349,12 @@ EVALUATED: tuple[tuple[str, str, tuple[str, ...]], ...] = (
         (f"{SCORES[name].label}{words}{unit}", FRAME, (*place, name))
         for words, place in (
             (" of each frame", ["curves"]),
-            (", future predicted", ["prediction", "curves"]),
+            (" with the future predicted", ["prediction", "curves"]),
         )
         for name, unit in (("psnr", f" ({SCORES['psnr'].unit})"), ("ssim", ""), ("lpips", ""))
     ),
     (
-        "Latent distance, interval 1 = 1 (Fig. 5d)",
+        "Latent distance relative to adjacent groups (Fig. 5d)",
         "interval in groups",
         ("latent_distance", "normalised"),
     ),

@@ -68,7 +68,7 @@ def _samples(key: str, run: Samples, *, most: int) -> str:
         screen = alone(f"{key}-{path.stem}", clip, words=words)
         cells.append(f"<figure>{screen}<figcaption>{caption or '&nbsp;'}</figcaption></figure>")
     sampler = record.config.get("sampler") or {}
-    facts = f"{len(paths)} samples, {sampler['steps']} steps" if "steps" in sampler else ""
+    facts = f"{len(paths)} samples, {sampler['steps']} sampler steps" if "steps" in sampler else ""
     balls = _generates_balls(group)
     memorised = f'<p class="under">{copies_sentence(nearest, balls=balls)}</p>' if nearest else ""
     return (
@@ -91,7 +91,8 @@ def _searcher(group: RunGroup, record: RunRecord) -> Path:
 
 def _pair(label: str, nearest: Nearest) -> str:
     return _captions(
-        f"generated{f': {label}' if label else ''}", f"nearest training clip, {nearest.psnr:.0f} dB"
+        f"generated{f': {label}' if label else ''}",
+        f"nearest training clip, {nearest.psnr:.0f}&nbsp;dB",
     )
 
 
@@ -176,5 +177,8 @@ def _motion(record: RunRecord) -> str:
     )
     if ours is None or best is None:
         return ""
-    before = "" if start is None else f"step 0 {start:z.2f}, "
-    return f": motion explained {ours:z.2f} ({before}frozen frame 0, reconstructions {best:z.2f})"
+    before = "" if start is None else f"{start:z.2f} at step 0, "
+    return (
+        f": the motion explained is {ours:z.2f}, compared with {before}0 for a frozen frame and "
+        f"{best:z.2f} for the reconstructions"
+    )

@@ -122,7 +122,7 @@ class _Handler(BaseHTTPRequestHandler):
     def _answer(self, *, body: bool) -> None:
         # Refuse another site's name that resolves to this machine (DNS rebinding).
         if self._hosts and self.headers.get("Host", "") not in self._hosts:
-            self.send_error(403, "another host's name")
+            self.send_error(403, "the request names another host")
         elif self.path == "/":
             self._send(self._page.html(), "text/html", body=body)
         elif self.path == "/state":

@@ -7,7 +7,7 @@ from typing import Any
 from pvvae.workflows.artefacts.page_section import artefact_cards
 from pvvae.workflows.report.runs.controls import CONTROLLED, control_table
 from pvvae.workflows.report.runs.run_records import RunGroup
-from pvvae.workflows.report.runs.summary import FEW_CLIPS, name, results_of
+from pvvae.workflows.report.runs.summary import FEW_CLIPS, MANY, against_controls, name, results_of
 from pvvae.workflows.report.tables.formats import html_table, printed
 from pvvae.workflows.report.tables.grid import sideways, upright
 from pvvae.workflows.report.tables.paper import SPEED, Kind
@@ -62,7 +62,8 @@ def control_tables(groups: Sequence[RunGroup]) -> str:
                     f"{escape(record.folder.name)}</small></h3>"
                     f"{html_table(upright(table), look=['upright'])}</div>"
                 )
-    return "".join(parts)
+    verdicts = against_controls(groups) if parts and len(groups) < MANY else ""
+    return "".join([f'<div class="lead"><p>{verdicts}</p></div>' if verdicts else "", *parts])
 
 
 def artefacts(groups: Sequence[RunGroup]) -> str:
@@ -80,28 +81,34 @@ def _captions(groups: Sequence[RunGroup]) -> list[str]:
     """The caption of the comparison table, which explains its metrics and intervals."""
     protocol = _first_of(groups, "protocol")
     clips = _first_of(groups, "counts").get("clips")
-    parts = ["Best in bold, second underlined."] if len(groups) > 1 else []
-    parts += ["Intervals are 95%, over clips; of times, nine rounds of ten."]
+    parts = (
+        ["The best value is bold, and the second best is underlined."] if len(groups) > 1 else []
+    )
+    parts += [
+        "Scores have 95% confidence intervals over clips. The range of a timing covers 90% of its "
+        "rounds."
+    ]
     if protocol.get("lpips", {}).get("network"):
-        parts.append(f"LPIPS: {protocol['lpips']['network']}.")
+        parts.append(f"LPIPS uses {protocol['lpips']['network']}.")
     if protocol.get("fvd", {}).get("features"):
-        parts.append(f"FVD and KVD: {protocol['fvd']['features']}.")
+        parts.append(f"The features for FVD and KVD are {protocol['fvd']['features']}.")
     if any(r.results and r.config.get("fvd_side") for group in groups for r in group.records):
-        parts.append("FVD depends on fvd_side; published numbers have 224 pixels.")
+        parts.append("FVD depends on fvd_side, and published values use 224 pixels.")
     if clips is not None and clips < FEW_CLIPS:
         parts.append(
-            f"FVD depends on the number of clips: with fewer than the paper’s {FEW_CLIPS:,} it is "
-            "not comparable to published numbers; read it beside real vs real, the same distance "
-            "between two halves of the real clips."
+            f"FVD depends on the number of clips. With fewer than the paper’s {FEW_CLIPS:,}, it is "
+            "not comparable with published values. Compare it with “real vs real” instead, which "
+            "is the FVD between two halves of the real clips."
         )
     if any(at(GENERATION, "held_out_clips")(results_of(group)) for group in groups):
         parts.append(
-            "FVD compares samples with training clips, so it rewards copying them; held-out FVD "
+            "FVD compares samples with training clips, so it rewards copying them. Held-out FVD "
             "compares them with clips that no network has seen."
         )
     parts.append(
-        "MSE of predicted frames is over the withheld frames only, pixels in [0, 1]. "
-        "Latent distance is on latents normalised channel by channel; lower is smoother."
+        "The MSE of predicted frames covers only the withheld frames, with pixels in [0, 1]. The "
+        "latent distance is measured after each channel is normalised, and a lower value means "
+        "that the latents change more smoothly."
     )
     return [" ".join(parts)]
 
@@ -134,7 +141,7 @@ def _other_clips(groups: Sequence[RunGroup]) -> tuple[str, ...]:
     """The evaluated data sets whose names do not suggest Kinetics, which Table 2 uses."""
     of = (r for group in groups for r in group.records if r.output == RECONSTRUCTION)
     named = dict.fromkeys(str(r.config["clips"]) for r in of if r.results and "clips" in r.config)
-    return tuple(f"clips of {name}" for name in named if "kinetics" not in name.lower())
+    return tuple(f"clips from {name}" for name in named if "kinetics" not in name.lower())
 
 
 def _subject(group: RunGroup, kind: Kind) -> ScoredSubject:

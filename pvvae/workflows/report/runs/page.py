@@ -7,6 +7,7 @@ from pathlib import Path
 
 from pvvae.files import write_text
 from pvvae.metrics import score_catalog
+from pvvae.metrics.still_samples import stillness
 from pvvae.workflows.artefacts.page_section import LEAD as LEVELS
 from pvvae.workflows.pages.film import controls
 from pvvae.workflows.pages.html_shell import Section, shell
@@ -16,10 +17,10 @@ from pvvae.workflows.report.runs.run_records import RunGroup, find_groups
 from pvvae.workflows.report.runs.sections import before_and_after, teacher_and_student
 from pvvae.workflows.report.runs.summary import headline_results, name, summary
 from pvvae.workflows.report.tables.result_files import SCORES
-from pvvae.workflows.report.tables.scores import Found, Score
+from pvvae.workflows.report.tables.scores import GENERATION, Found, Score
 
 FILTER = (
-    '<label class="search" hidden>Show runs of'
+    '<label class="search" hidden>Filter runs by name'
     '<input id="filter" type="search" placeholder="all names"></label>'
 )
 HEADLINES = (
@@ -56,60 +57,55 @@ def report_page(runs: Path) -> str:
     predictions = Section(
         key="predictions",
         head="Predicted futures",
-        lead="The encoder sees the first frames of a held-out clip; the decoder makes the whole "
-        f"clip. Amber marks what it had to predict.{_synthetic_motion(groups)}",
+        lead="The encoder sees the first frames of a held-out clip, and the decoder produces the "
+        f"whole clip. Amber marks the frames that it had to predict.{_synthetic_motion(groups)}",
         body=clips.predictions(scored),
     )
-    # Camera motion is added so that a small VAE learns to predict, which is then the main result.
-    opens = any(group.has_synthetic_motion for group in groups)
-    videos = [
-        *([predictions] if opens else []),
+    # Camera motion is added so that a small VAE learns to predict, which is then a main result.
+    is_early = any(group.has_synthetic_motion for group in groups)
+    sections = [
         Section(key="samples", head="Generated videos", body=leading),
         Section(
             key="paths",
             head="Paths of the balls",
-            lead="The first samples, with the tracked centre in white and the nearest lawful path "
-            "in amber. This world is synthetic, so a result need not carry over to real video.",
+            lead="These are the first samples. The ball's tracked path is white, and the nearest "
+            "physically valid path is amber. The scenes are synthetic, so the results may not "
+            "carry over to real video.",
             body=generated.ball_paths(groups),
         ),
         Section(
             key="continued",
             head="Continued videos",
-            lead="Held-out clips. The frames under the amber bar are generated.",
+            lead="The denoiser continues held-out clips. An amber bar marks the generated frames.",
             body=generated.continuations(groups),
         ),
-    ]
-    lead = f'<div class="lead">{summary(groups)}</div>'
-    has_video = any(section.body for section in videos)
-    sections = [
-        *videos,
-        Section(key="summary", head="Summary", body=lead if has_video else ""),
+        *([predictions] if is_early else []),
         Section(
             key="baselines",
-            head="Beside the controls",
-            lead="Held-out clips. Step 0 is the same network before its first update. The PCA of "
-            "patches has the same latent shape and needs no training. Reconstructions are what a "
-            "perfect denoiser would generate. Best in bold.",
+            head="Baselines",
+            lead="Step 0 is the same network before its first update. The PCA of patches has the "
+            "same latent shape as the VAE, and needs no training. The reconstructions are what a "
+            "perfect denoiser would generate. The best value in each column is bold.",
             body=measurements.control_tables(scored),
         ),
         Section(
             key="distillation",
             head="Teacher and student",
-            lead="Both decode the teacher's latents of held-out clips.",
+            lead="Both decoders are given the teacher's latents of held-out clips.",
             body=teacher_and_student(groups),
         ),
         Section(
             key="progress",
             head="Before and after",
-            lead="Held-out clips, a PCA of patches with the same latent shape, and the VAE before "
-            "and after its training on video.",
+            lead="Each held-out clip is reconstructed by a PCA of patches with the same latent "
+            "shape, and by the VAE before and after its training on video.",
             body=before_and_after(scored),
         ),
-        *([] if opens else [predictions]),
+        *([] if is_early else [predictions]),
         Section(
             key="reconstructions",
             head="Reconstructions",
-            lead="Held-out clips, seen whole by the encoder.",
+            lead="The encoder sees all frames of these held-out clips.",
             body=clips.reconstructions(scored),
         ),
         Section(
@@ -123,8 +119,9 @@ def report_page(runs: Path) -> str:
         ),
         Section(
             key="paper",
-            head="Beside the paper",
-            lead="Tables 1 and 2 of these runs, and in grey the paper's own figures.",
+            head="The paper's tables",
+            lead="These are the paper's Tables 1 and 2 for the runs on this page. The paper's own "
+            "figures are grey.",
             body=measurements.paper_tables(scored),
         ),
         Section(key="curves", head="Curves", body=clips.plots(groups)),
@@ -135,7 +132,8 @@ def report_page(runs: Path) -> str:
         title=title,
         over=title,
         heading="Video generation with predictive latents",
-        header=f"{_overfitting(groups)}{'' if has_video else lead}{provenance.incomplete(groups)}"
+        header=f"{_overfitting(groups)}{_still_samples(scored)}"
+        f'<div class="lead" id="summary">{summary(groups)}</div>{provenance.incomplete(groups)}'
         f"{FILTER if len(groups) > 1 else ''}",
         controls=controls(),
     )
@@ -151,6 +149,20 @@ def _overfitting(groups: Sequence[RunGroup]) -> str:
         "few clips on purpose, so scores on held-out clips are left out. The test's verdict is on "
         "a page of its own, in the folder of its last stage.</p>"
     )
+
+
+def _still_samples(groups: Sequence[RunGroup]) -> str:
+    """A notice for each generator whose samples hardly move, from its first such evaluation."""
+    notices = []
+    for group in groups:
+        evaluations = (record.results for record in group.records if record.output == GENERATION)
+        if finding := next(filter(None, map(stillness, evaluations)), ""):
+            whose = f"{name(group)}: " if len(groups) > 1 else ""
+            notices.append(
+                f'<p class="notice" data-run="{escape(group.name)}">{whose}'
+                f"{escape(finding, quote=False)}</p>"
+            )
+    return "".join(notices)
 
 
 def _synthetic_motion(groups: Sequence[RunGroup]) -> str:
@@ -179,7 +191,7 @@ def _tile(score: Score, found: Found) -> str:
     if not text:
         return ""
     beside = score.beside(found)
-    words = {"Prediction against repeating": "error against repeating the last frame"}
+    words = {"Prediction against repeating": "Prediction error relative to a frozen frame"}
     small = f"<small>{escape(beside)}</small>" if beside else ""
     return (
         f'<div class="tile"><b>{text}<i>{escape(score.unit)}</i></b>'

@@ -48,8 +48,10 @@ def incomplete(groups: Sequence[RunGroup]) -> str:
     wrong = [record.damage or record.misunderstood for record in records]
     outdated: dict[str, list[str]] = {}
     for record in (r for group in groups for r in (*group.records, *group.left_out) if r.outdated):
-        heading = "Outdated and left out" if record.is_left_out else "Outdated"
-        outdated.setdefault(f"{heading}, since {record.outdated}", []).append(record.name)
+        state = "outdated and left out" if record.is_left_out else "outdated"
+        outdated.setdefault(f"These runs are {state}, because {record.outdated}", []).append(
+            record.name
+        )
     wrong += [f"{why}: {', '.join(names)}" for why, names in outdated.items()]
     notices = [f'<p class="notice">{escape(one_line(line))}.</p>' for line in wrong if line]
     return _unfinished(groups) + "".join(notices)
@@ -83,7 +85,7 @@ def configurations(groups: Sequence[RunGroup]) -> str:
             folds.append(
                 f"<details><summary>{name(group)} <code>{escape(record.folder.name)}</code>"
                 f"<small>{escape(stage)}{escape(record.status)}"
-                f'<span class="time">, begun {escape(str(began))}</span></small></summary>'
+                f'<span class="time">, started {escape(str(began))}</span></small></summary>'
                 f"<pre>{escape(commands)}</pre><pre>{escape(text)}</pre></details>"
             )
     return "".join(folds)

@@ -67,7 +67,7 @@ def _check_provenance(path: Path) -> None:
 
 def _check_labels(path: Path) -> None:
     if path.exists() and not isinstance(read_json(path), list):
-        raise ConfigError(f"{path}: damaged: must hold a list of classes")
+        raise ConfigError(f"{path}: damaged: it must hold a list of classes")
 
 
 def _check_clips(folder: Path) -> None:
@@ -83,7 +83,9 @@ def _check_clips(folder: Path) -> None:
                 continue
             number = path.stem.split("_")[0]
             if shapes.setdefault(number, clip.shape) != clip.shape:
-                raise ValueError(f"{clip.shape}, others of clip {number} are {shapes[number]}")
+                raise ValueError(
+                    f"{clip.shape}, but the other files of clip {number} have {shapes[number]}"
+                )
 
 
 # --- Runs and groups of runs

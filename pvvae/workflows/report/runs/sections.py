@@ -73,7 +73,7 @@ DECODERS = ("teacher", "student")
 DISTILLATION_CARD = """<div data-run="{{ group }}"><h3>{{ run }} <small>step {{ found.step }},
 {{ found.clips }} clips, fp32 on {{ found.device }}</small></h3>
 <div class="scroll"><table><thead><tr><th>Decoder</th><th>PSNR (dB)</th>
-<th>LPIPS ({{ found.lpips_net }})</th><th>ms a clip</th><th>Speed</th></tr></thead><tbody>
+<th>LPIPS ({{ found.lpips_net }})</th><th>ms per clip</th><th>Speed</th></tr></thead><tbody>
 {% for name in decoders %}{% set row = found[name] %}<tr><th>{{ name }}</th>
 <td>{{ "%.2f" % row.psnr }}</td><td>{{ "%.3f" % row.lpips }}</td>
 <td>{{ "%.1f" % (1000 * row.seconds) }}</td>
@@ -146,15 +146,15 @@ def _prediction_card(
     made = [
         Screen(
             head=f"{name(group)} <small>{film.psnr_caption(clip[observed:], truth[observed:])} "
-            f"beyond frame {observed}</small>",
-            words=f"Clip {index + 1} as {group.name} continues it",
+            f"after frame {observed}</small>",
+            words=f"Clip {index + 1} as {group.name} predicts it",
             clip=clip,
             group=group.name,
         )
         for group, clip in shown
     ]
     input = Screen(
-        head=f"what happened <small>{film.psnr_caption(repeated, truth[observed:])} if frame "
+        head=f"real clip <small>{film.psnr_caption(repeated, truth[observed:])} if frame "
         f"{observed} is repeated</small>",
         words=f"Clip {index + 1}",
         clip=truth,
@@ -185,7 +185,7 @@ def _reconstruction_card(key: str, index: int, truth: Frames, shown: Sequence[Ru
     made = [
         Screen(
             head=f"{name(group)} <small>{film.psnr_caption(clip, truth)}</small>",
-            words=f"Clip {index + 1} as {group.name} rebuilds it",
+            words=f"Clip {index + 1} as {group.name} reconstructs it",
             clip=clip,
             group=group.name,
         )

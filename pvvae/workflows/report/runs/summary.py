@@ -49,27 +49,29 @@ def summary(groups: Sequence[RunGroup]) -> str:
     """The first paragraphs of the page."""
     everyone, groups = groups, [group for group in groups if not group.memorises]
     if len(groups) >= MANY:
-        said = (_best(groups), _inflated(groups), _against_controls(groups, only_losses=True))
-        return f"<p>{len(groups)} networks. {' '.join(filter(None, said))}</p>"
-    sentences = [
-        _trained(everyone),
-        _validated(groups),
-        _rebuilt(groups),
-        _inflated(groups),
-        _against_controls(groups),
-        _predicted(groups),
-        _predicted_motion(groups),
-        _generated(groups),
+        said = (_best(groups), _inflated(groups), _losses(groups))
+        return f"<p>This report compares {len(groups)} networks. {' '.join(filter(None, said))}</p>"
+    paragraphs = [
+        [_trained(everyone)],
+        [_validated(groups), _rebuilt(groups), _inflated(groups)],
+        [_predicted(groups), _predicted_motion(groups)],
+        [_generated(groups)],
+        [_losses(groups)],
     ]
-    return "\n".join(f"<p>{sentence}</p>" for sentence in sentences if sentence)
+    return "\n".join(f"<p>{' '.join(filter(None, one))}</p>" for one in paragraphs if any(one))
 
 
 def _best(groups: Sequence[RunGroup]) -> str:
     """Name the best group in PSNR, prediction and FVD, where several groups have that score."""
     scores: tuple[tuple[str, Callable[[Found], float | None], bool, str], ...] = (
-        ("Highest PSNR", lambda found: number(found, RECONSTRUCTION, "psnr"), True, "{:.2f} dB"),
-        ("Best prediction", against_repeating, False, "{:+z.1%} error against repeating a frame"),
-        ("Lowest FVD", lambda found: number(found, GENERATION, "fvd"), False, "{:,.0f}"),
+        ("highest PSNR", lambda found: number(found, RECONSTRUCTION, "psnr"), True, "{:.2f} dB"),
+        (
+            "lowest prediction error relative to a frozen frame",
+            against_repeating,
+            False,
+            "{:+z.1%}",
+        ),
+        ("lowest FVD", lambda found: number(found, GENERATION, "fvd"), False, "{:,.0f}"),
     )
     sentences = []
     for words, read, higher, form in scores:
@@ -77,7 +79,7 @@ def _best(groups: Sequence[RunGroup]) -> str:
         if len(found) > 1:
             value, group = (max if higher else min)(found, key=lambda each: each[0])
             text = form.format(value).replace("-", "−")
-            sentences.append(f"{words}: {name(group)}, <b>{text}</b>.")
+            sentences.append(f"{name(group)} has the {words} (<b>{text}</b>).")
     return " ".join(sentences)
 
 
@@ -85,19 +87,20 @@ def _trained(groups: Sequence[RunGroup]) -> str:
     vaes = [g for g in groups if any(r.output != "denoiser" for r in g.records)] or groups
     who = [_introduced(group) for group in vaes]
     phases = {
-        "image_vae": "{} steps of images",
-        "video_vae": "{} steps of video with the future withheld from the encoder",
-        "decoder": "{} steps of the decoder alone",
+        "image_vae": "{} steps on images",
+        "video_vae": "{} steps on video with future frames withheld",
+        "decoder": "{} steps with a frozen encoder",
     }
     done = [text.format(s) for output, text in phases.items() if (s := _steps(groups, output))]
     kind = "is a video VAE" if len(vaes) == 1 else "are video VAEs"
-    data = f" on {_listed(folders)}" if (folders := _data(groups)) else ""
-    trained = f", trained{data} for {_listed(done)}" if done else ""
+    subject = "It was" if len(vaes) == 1 else "They were"
+    data = f", using {_listed(folders)}" if (folders := _data(groups)) else ""
+    trained = f" {subject} trained for {_listed(done)}{data}." if done else ""
     latte = _steps(groups, "denoiser")
     kinds = dict.fromkeys(r.network for g in groups for r in g.records if r.output == "denoiser")
     which = f" ({escape(named)})" if (named := ", ".join(filter(None, kinds))) else ""
-    then = f" A denoiser{which} then learned their latents for {latte} steps." if latte else ""
-    return f"{_listed(who)} {kind}{trained}.{then}"
+    then = f" A denoiser{which} was then trained on the latents for {latte} steps." if latte else ""
+    return f"{_listed(who)} {kind}.{trained}{then}"
 
 
 def _introduced(group: RunGroup) -> str:
@@ -108,7 +111,13 @@ def _introduced(group: RunGroup) -> str:
     return f"{name(group)} ({', '.join(facts)})" if facts else name(group)
 
 
-def _against_controls(groups: Sequence[RunGroup], *, only_losses: bool = False) -> str:
+def _losses(groups: Sequence[RunGroup]) -> str:
+    """Where a network loses to a baseline. The section of baselines has the other comparisons."""
+    return against_controls(groups, only_losses=True)
+
+
+def against_controls(groups: Sequence[RunGroup], *, only_losses: bool = False) -> str:
+    """Sentences that compare each group's scores with those of its baselines."""
     return " ".join(
         f"{name(group)} {words}."
         for group in groups
@@ -122,7 +131,8 @@ def _validated(groups: Sequence[RunGroup]) -> str:
     for group in groups:
         record = group.holding("video_vae", "decoder", "image_vae")
         if record and (outcome := verdict(record.metrics)):
-            sentences.append(f"{name(group)}, stage {record.stage}: {outcome}.")
+            stage = f"<code>{escape(record.stage)}</code>"
+            sentences.append(f"In the stage {stage} of {name(group)}, the {outcome}.")
     return " ".join(sentences)
 
 
@@ -166,17 +176,17 @@ def _rebuilt(groups: Sequence[RunGroup]) -> str:
         psnr, gain = number(results, RECONSTRUCTION, "psnr"), above_mean_frame(results)
         if psnr is None:
             continue
-        verb, unit = ("reaches ", " PSNR") if not parts else ("", "")
-        parts.append(f"{name(group)} {verb}<b>{psnr:.2f} dB</b>{unit}")
+        unit = "" if parts else "a PSNR of "
+        parts.append(f"{name(group)} reaches {unit}<b>{psnr:.2f} dB</b>")
         if gain is not None:
-            gains.append(f"{abs(gain):.2f} dB {'more' if gain >= 0 else 'less'}")
+            gains.append(f"{abs(gain):.2f} dB {'above' if gain >= 0 else 'below'}")
     if not parts:
         return ""
     clips = _first(groups, lambda g: g.results(RECONSTRUCTION).get("counts", {}).get("clips"))
     size = _first(groups, lambda g: g.results(RECONSTRUCTION).get("protocol", {}).get("size"))
     shape = f" of {_in_words(str(size))}" if size else ""
-    above = f": {_listed(gains)} than showing the training set’s mean frame" if gains else ""
-    return f"On {clips} held-out clips{shape}, {_listed(parts)}{above}."
+    above = f" That is {_listed(gains)} the PSNR of the training set’s mean frame." if gains else ""
+    return f"On {clips} held-out clips{shape}, {_listed(parts)}.{above}"
 
 
 def _inflated(groups: Sequence[RunGroup]) -> str:
@@ -203,13 +213,12 @@ def _predicted(groups: Sequence[RunGroup]) -> str:
             continue
         ratios.append(ratio)
         winners += [group] if ratio < -TIE else []
-        verb = "makes " if not parts else ""
         amount = f"{abs(ratio):.1%} {'less' if ratio < 0 else 'more'} error"
-        parts.append(f"{name(group)} {verb}<b>{amount}</b>")
+        parts.append(f"{name(group)} has <b>{amount}</b>")
     if not parts:
         return ""
     if min(ratios) > TIE:
-        verdict = "repetition is still the better guess"
+        verdict = "repetition is still better than prediction"
     elif not winners:
         verdict = "prediction is not clearly better than repetition"
     elif len(winners) == len(parts):
@@ -218,10 +227,10 @@ def _predicted(groups: Sequence[RunGroup]) -> str:
         verdict = f"prediction beats repetition for {_listed([name(g) for g in winners])} only"
     observed = _first(groups, lambda g: g.observed)
     frames = _first(groups, lambda g: len(g.results(RECONSTRUCTION)["curves"]["psnr"]))
-    shown = f"Shown the first {observed} of {frames} frames and asked for the rest, "
+    shown = f"When it predicts a clip from the first {observed} of its {frames} frames, "
     return (
-        f"{shown if observed else ''}{_listed(parts)} than repeating the last observed frame. "
-        f"At this size {verdict}."
+        f"{shown if observed else ''}{_listed(parts)} than a repetition of the last observed "
+        f"frame. At this size, {verdict}."
     )
 
 
@@ -232,18 +241,20 @@ def _predicted_motion(groups: Sequence[RunGroup]) -> str:
         motion = number(results_of(group), RECONSTRUCTION, "predicted_motion_explained")
         error = number(results_of(group), RECONSTRUCTION, "position_error")
         frozen = number(results_of(group), RECONSTRUCTION, "frozen_position_error")
-        hardly = ": it hardly predicts motion, and any lower error may come from blurring"
+        hardly = " It therefore hardly predicts motion, and a lower error may be due to blurring."
         if error is not None and frozen:
             sentences.append(
-                f"The ball that {name(group)} predicts errs by <b>{error:.2f} pixels</b>, and a "
-                f"frozen frame by {frozen:.2f}{hardly if 1 - error / frozen < LEAST_MOTION else ''}"
-                ". Scores from optical flow are left out, since it misses the motion of balls."
+                f"{name(group)} predicts the ball's position with an error of <b>{error:.2f} "
+                f"pixels</b>, compared with {frozen:.2f} for a frozen frame."
+                f"{hardly if 1 - error / frozen < LEAST_MOTION else ''} Scores based on optical "
+                "flow are left out, because it misses most of a ball's motion."
             )
         elif motion is not None:
             amount = f"{motion:z.2f}".replace("-", "−")
             sentences.append(
-                f"The prediction of {name(group)} explains <b>{amount}</b> of the motion, where a "
-                f"frozen frame has 0{hardly if motion < LEAST_MOTION else ''}."
+                f"The prediction of {name(group)} explains <b>{amount}</b> of the motion, on a "
+                "scale from 0 for a frozen frame to 1 for a perfect prediction."
+                f"{hardly if motion < LEAST_MOTION else ''}"
             )
     return " ".join(sentences)
 
@@ -254,15 +265,15 @@ def _generated(groups: Sequence[RunGroup]) -> str:
     for group in groups:
         fvd = number(headline_results(group), GENERATION, "fvd")
         if fvd is not None:
-            parts.append(f"{name(group)} <b>{fvd:,.0f}</b>")
+            parts.append(f"<b>{fvd:,.0f}</b> for {name(group)}")
     if not parts:
         return ""
     clips = _first(groups, lambda g: g.results(GENERATION).get("counts", {}).get("samples"))
     floor = _first(groups, lambda g: g.results(GENERATION).get("floor", {}).get("fvd"))
-    beside = f", where two halves of the real clips are {floor:,.0f} apart" if floor else ""
+    beside = f" Between two halves of the real clips, it is {floor:,.0f}." if floor else ""
     few = isinstance(clips, int) and clips < FEW_CLIPS
-    warning = f" From {clips} samples this says little, and nothing beside a paper’s number."
-    return f"FVD of generated clips: {_listed(parts)}{beside}.{warning if few else ''}"
+    warning = f" With only {clips} samples, it is noisy and not comparable with published values."
+    return f"The FVD of the samples is {_listed(parts)}.{beside}{warning if few else ''}"
 
 
 def _first(

@@ -19,9 +19,10 @@ from pvvae.workflows.report.tables.table import (
 )
 
 INFERRED = (
-    "TSpeed and TMem are of Latte's whole training step, the frozen encoder in it. The paper does "
-    "not say what its step holds; this is inferred from its figures, which between VAEs of equal "
-    "latents differ by 3.3 times (2.52 against 0.76 it/s), as the denoiser alone cannot."
+    "TSpeed and TMem measure Latte's whole training step, including the frozen encoder. The paper "
+    "does not say what its step includes. We infer that it includes the encoder, because its "
+    "speeds differ by a factor of 3.3 (2.52 against 0.76 it/s) between VAEs with the same latent "
+    "shape, which the denoiser alone cannot explain."
 )
 """The remark below a table with the columns TSpeed and TMem."""
 
@@ -105,7 +106,9 @@ def _heading(kind: Kind, gaps: Sequence[str]) -> str:
         f"Table {table} of the paper ({paper.DATA[kind]}, {paper.CLIPS:,} clips; "
         f"speed on one {paper.GPU}, batch {paper.BATCH})"
     )
-    return f"{what}; not comparable: above are {', '.join(gaps)}" if gaps else what
+    return (
+        f"{what}. It is not comparable with our rows, which use {', '.join(gaps)}" if gaps else what
+    )
 
 
 def _gaps(context: Context, subjects: Sequence[ScoredSubject], groups: Sequence[str]) -> list[str]:
@@ -120,7 +123,7 @@ def _gaps(context: Context, subjects: Sequence[ScoredSubject], groups: Sequence[
     }
     gaps += [f"{count:,} clips" for count in sorted(counts)]
     ways = {way for subject in subjects if (way := _other_speed(subject.found))}
-    return [*gaps, *(f"speed on {way}" for way in sorted(ways))]
+    return [*gaps, *(f"timings on {way}" for way in sorted(ways))]
 
 
 def _clips(found: Found, group: str) -> int | None:

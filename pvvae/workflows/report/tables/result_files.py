@@ -34,7 +34,8 @@ from pvvae.workflows.report.tables.scores import (
 # --- Reading and validating results.json
 
 OTHER_FORM = (
-    "not of this version's form (pvvae/metrics/results.py); measure again, in another run folder"
+    "is not in this version's format (see pvvae/metrics/results.py); evaluate again in a new run "
+    "folder"
 )
 
 
@@ -45,7 +46,7 @@ def read_results(path: Path) -> dict[str, Any]:
         ConfigError: if the file is missing or is not a results file.
     """
     if not path.exists():
-        raise ConfigError(f"{path}: no such file of results")
+        raise ConfigError(f"{path}: no such results file")
     try:
         data = read_json(path)
     except ConfigError as error:

@@ -43,7 +43,7 @@ def test_the_bucket_table_obeys_rate_and_mixture_of_the_config(tmp_path: Path) -
     )
     text = (page / "index.html").read_text()
     # 17 frames at 4 a second last four seconds: of 17 at 12 a second there are not enough.
-    head = "<tr><th>17 frames of 48 x 48 of "
+    head = "<tr><th>17 frames of 48 x 48 from "
     assert f"{head}{mine}</th><td>0</td><td>1</td><td>0</td>" in text
     assert f"{head}{other}</th><td>1</td><td>0</td><td>0</td>" in text
-    assert "the one with the most work in a step has 1.00 times the mean FLOPs.</p>" in text
+    assert "the busiest process of a step computes 1.00 times the mean FLOPs.</p>" in text

@@ -51,7 +51,7 @@ def test_sources_that_were_enlarged_are_counted_and_named_in_one_line(tmp_path, 
     facts = data_facts_of(out, name="out")
     assert facts.enlarged == 2
     page = write_page([facts], tmp_path / "page").read_text()
-    assert "2 of 3 videos and images were enlarged when packed." in page
+    assert "2 of 3 videos and images were enlarged when they were prepared." in page
     whole = pack(tmp_path / "videos", tmp_path / "whole", store="file", **SMALL)
     assert "enlarged" not in str(whole)
 

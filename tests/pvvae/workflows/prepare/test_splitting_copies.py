@@ -57,7 +57,7 @@ def test_a_copy_of_a_held_out_video_is_left_out_and_counted(videos: Path, tmp_pa
     facts = [data_facts_of(out / side, name=side) for side in ("train", "held_out")]
     page = write_page(facts, tmp_path / "page").read_text()
     assert "1 clips are left out, since they look like held-out ones." in page
-    assert "Both trained on and held out" not in page
+    assert "resembles a training video" not in page
 
 
 def test_a_finished_folder_stays_as_it_is_until_copies_are_wanted(

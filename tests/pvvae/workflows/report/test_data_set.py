@@ -40,6 +40,6 @@ def test_a_copy_on_the_other_side_of_the_split_is_named(tmp_path):
     pack(tmp_path / "videos", tmp_path / "out", short_side=32, held_out=["copy.mp4"])
     sides = [data_facts_of(tmp_path / "out" / side, name=side) for side in ("train", "held_out")]
     page = write_page(sides, tmp_path / "page").read_text()
-    assert "Both trained on and held out: 1, such as train/a.mp4, held_out/copy.mp4." in page
+    assert "In 1 of these groups, such as train/a.mp4, held_out/copy.mp4, a held-out video" in page
     assert "<li>train/a.mp4, held_out/copy.mp4</li>" in page
-    assert "Looking the same" not in write_page(sides[:1], tmp_path / "one").read_text()
+    assert "Near-duplicates" not in write_page(sides[:1], tmp_path / "one").read_text()

@@ -75,7 +75,7 @@ def test_a_mixture_has_a_row_for_each_folder_that_a_bucket_takes_from(videos: Vi
     cells = {name: re.findall("<td>(.*?)</td>", row) for name, row in rows}
     # clips that fit, too short, too slow, too small, not known, clips in a batch, drawn
     assert {name: row[:7] for name, row in cells.items()} == {
-        f"1 frames of 32 x 32 of {photos.folder}": ["1", "0", "0", "0", "0", "2", "50%"],
-        f"17 frames of 32 x 32 of {one.folder}": ["1", "0", "0", "0", "0", "2", "12%"],
-        f"17 frames of 32 x 32 of {other.folder}": ["0", "1", "0", "0", "0", "2", "38%"],
+        f"images of 32 x 32 from {photos.folder}": ["1", "0", "0", "0", "0", "2", "50%"],
+        f"17 frames of 32 x 32 from {one.folder}": ["1", "0", "0", "0", "0", "2", "12%"],
+        f"17 frames of 32 x 32 from {other.folder}": ["0", "1", "0", "0", "0", "2", "38%"],
     }

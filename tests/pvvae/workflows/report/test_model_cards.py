@@ -34,11 +34,11 @@ def test_a_card_tells_every_stage_that_led_there_and_what_was_measured(tmp_path)
     write_run(measured, measured.name)
     change(measured, vae=str(video), clips="held_out")
     text = card(video, step=20)
-    assert "taught to predict frames that were withheld from it" in text
+    assert "trained to predict frames that were withheld from its encoder" in text
     assert "| image_pretrain | 40 | 0.0 | `data/toy/train` |\n| predictive | 20 | 0.0 |" in text
     assert "on `held_out`, 17x32x32, with 95% intervals" in text
     assert "| PSNR | 22.5 [22.27, 22.73] dB |" in text
-    assert "after 20 steps" in text
+    assert "after 20 training steps" in text
     assert "| PSNR | 22 dB |" in text
 
 

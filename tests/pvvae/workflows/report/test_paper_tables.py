@@ -72,5 +72,5 @@ def test_results_of_another_form_are_refused_in_one_line(tmp_path: Path) -> None
     path = tmp_path / FILE
     path.write_text('{"metrics": {"psnr": 30.0}, "protocol": {}}')
     subject = TableSubject(name="old", results={SIZE: path})
-    with pytest.raises(ConfigError, match="not of this version's form"):
+    with pytest.raises(ConfigError, match="not in this version's format"):
         write_tables(tmp_path / "out", title="", kind="reconstruction", subjects=[subject])

@@ -84,9 +84,9 @@ def test_results_of_different_protocols_are_refused_with_what_differs(tmp_path: 
     with pytest.raises(ConfigError) as caught:
         comparison(files)
     assert str(caught.value) == (
-        "these were measured by different protocols: "
+        "these results were measured with different protocols: "
         "fvd.frames: 17 against 16 (a.json against b.json). "
-        "--anyway puts them side by side, with marks"
+        "Add --anyway to compare them, with the affected scores marked"
     )
 
 

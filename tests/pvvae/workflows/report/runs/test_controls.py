@@ -12,6 +12,7 @@ from pvvae.run.folder import ORIGINS
 from pvvae.workflows.evaluate.nearest_clips import Nearest, copies_sentence
 from pvvae.workflows.report.runs import summary as summary_module
 from pvvae.workflows.report.runs.measurements import control_tables
+from pvvae.workflows.report.runs.page import report_page
 from pvvae.workflows.report.runs.run_records import find_groups
 from pvvae.workflows.report.runs.summary import summary
 
@@ -60,12 +61,15 @@ def test_the_motion_distance_has_its_controls_too(cnn):
 def test_the_summary_says_where_the_network_loses(cnn, monkeypatch):
     monkeypatch.setattr(summary_module, "HANDFUL", 16)
     words = text(summary(find_groups(cnn)))
-    assert (
-        "cnn loses to the PCA of patches in PSNR (22.50 against 24.00 dB); it beats it in LPIPS "
-        "(0.3000 against 0.4000). cnn beats its own step 0 in PSNR (22.50 against 9.00 dB). "
-        "cnn loses to an untrained denoiser in FVD (1,234.50 against 1,000.00)."
-    ) in words
-    assert "explains 0.02 of the motion, where a frozen frame has 0: it hardly predicts" in words
+    pca = "cnn loses to the PCA of patches in PSNR (22.50 against 24.00 dB). "
+    wins = (
+        "It beats that baseline in LPIPS (0.3000 against 0.4000). "
+        "cnn beats its own step 0 in PSNR (22.50 against 9.00 dB). "
+    )
+    untrained = "cnn loses to an untrained denoiser in FVD (1,234.50 against 1,000.00)."
+    assert pca + untrained in words
+    assert pca + wins + untrained in text(control_tables(find_groups(cnn)))
+    assert "explains 0.02 of the motion" in words and "therefore hardly predicts motion" in words
 
 
 @pytest.mark.parametrize(
@@ -103,7 +107,7 @@ def test_a_prediction_of_balls_is_judged_by_its_position(error, fails, cnn):
     change(run, protocol={"balls": {"version": 1}})
     words = text(summary(find_groups(cnn)) + control_tables(find_groups(cnn)))
     assert ("loses to its own step 0" in words) == ("hardly predicts" in words) == fails
-    assert "Motion explained" not in words
+    assert "motion explained" not in words.lower()
 
 
 @pytest.mark.parametrize(("copies", "said"), [(1, "by chance"), (6, "copies"), (9, "memorised")])
@@ -116,4 +120,11 @@ def test_an_overfitting_test_is_not_judged_on_held_out_clips(cnn, make_run):
     make_run(cnn / "pick_clips", "pick_clips")
     write_json(cnn / "pick_clips" / ORIGINS, {})
     words = summary(find_groups(cnn))
-    assert "40 steps of images" in words and "PSNR" not in words
+    assert "40 steps on images" in words and "PSNR" not in words
+
+
+def test_samples_that_hardly_move_are_named_above_the_summary(cnn):
+    add(cnn / "evaluate_generation", movement=0.05, real_movement=0.7, reconstruction_movement=0.6)
+    top = report_page(cnn).partition('id="summary"')[0]
+    assert "they have 7% of the real clips' movement" in top and "the denoiser loses" in top
+    assert "Movement" in control_tables(find_groups(cnn))

@@ -48,7 +48,7 @@ def test_a_run_with_a_code_book_has_its_plots_and_none_of_kl(tmp_path: Path) -> 
     with Run(RunConfig(run=str(tmp_path / "fsq")), stage="predictive") as run:
         run.log(1, "train", {"code_usage": 0.5, "code_perplexity": 40.0}, times={})
     titles = [title for title, _ in stage_plots(find_groups(tmp_path), "predictive")]
-    assert titles == ["Share of the code book in use", "Perplexity of the codes"]
+    assert titles == ["Share of the codebook in use", "Perplexity of the codes"]
 
 
 def test_a_stage_that_nobody_ran_has_no_plots(runs: Path) -> None:
@@ -61,8 +61,8 @@ def test_the_evaluation_has_its_curves(runs: Path) -> None:
         "PSNR of each frame (dB)",
         "SSIM of each frame",
         "LPIPS of each frame",
-        "PSNR, future predicted (dB)",
-        "Latent distance, interval 1 = 1 (Fig. 5d)",
+        "PSNR with the future predicted (dB)",
+        "Latent distance relative to adjacent groups (Fig. 5d)",
     ]
 
 
@@ -72,9 +72,9 @@ def test_curves_over_frames_show_where_groups_begin_and_what_was_predicted(runs:
     tinted = [title for title, svg in plots.items() if "var(--predicted)" in svg]
     assert set(seams.values()) == {4, 0}  # before frames 2, 6, 10 and 14 of 17
     assert [title for title, count in seams.items() if count == 0] == [
-        "Latent distance, interval 1 = 1 (Fig. 5d)"
+        "Latent distance relative to adjacent groups (Fig. 5d)"
     ]
-    assert tinted == ["PSNR, future predicted (dB)"]
+    assert tinted == ["PSNR with the future predicted (dB)"]
 
 
 def test_a_plot_takes_its_colours_from_the_page() -> None:
@@ -99,7 +99,7 @@ def test_a_floor_is_dashed_in_the_plot_of_the_values_above_it(tmp_path: Path) ->
         for step, fvd in ((0, 6000.0), (100, 2000.0), (200, 900.0 + seed)):
             run.log(step, "held_out", {"fvd": fvd, "fvd_floor": 800.0}, times={})
     [(title, svg)] = stage_plots(find_groups(tmp_path), "latte")
-    assert title == "FVD of samples; dashed: of reconstructions"
+    assert title == "FVD of samples; dashed: reconstructions"
     dashed = re.findall(r'd="([^"]*)"[^>]*stroke-dasharray: [^>]*var\(--(b\d)\)', svg)
     heights = [{float(y) for y in re.findall(r"[ML] \S+ (\S+)", path)} for path, _ in dashed]
     assert [colour for _, colour in dashed] == ["b0", "b1"]

@@ -38,7 +38,7 @@ def test_both_tables_stand_above_the_papers_grey_ones(runs: Path) -> None:
     assert re.findall(r"<h3>(\w+)</h3>", html) == ["Reconstruction", "Generation"]
     assert html.count("<table") == 4
     assert html.count('<tr class="reference">') == 16
-    assert "not comparable: above are 17 × 32 × 32, 16 clips" in html
+    assert "not comparable with our rows, which use 17 × 32 × 32, 16 clips" in html
 
 
 def test_groups_of_different_protocols_are_marked_and_not_ranked(

@@ -36,7 +36,6 @@ def test_the_page_has_every_section_and_both_backbones(page: str) -> None:
     found = re.findall(r'<section id="(\w+)">', page)
     assert found == [
         "samples",
-        "summary",
         "baselines",
         "predictions",
         "reconstructions",
@@ -45,6 +44,7 @@ def test_the_page_has_every_section_and_both_backbones(page: str) -> None:
         "curves",
         "runs",
     ]
+    assert page.index('id="summary"') < page.index("<section") and "hardly move" not in page
     assert '<b class="name b0">cnn</b>' in page
     assert '<b class="name b1">vit</b>' in page
 
@@ -103,7 +103,7 @@ def test_a_folder_without_runs_is_the_users_mistake(tmp_path: Path) -> None:
         build_report(tmp_path, tmp_path / "report")
 
 
-def test_with_synthetic_camera_motion_the_page_opens_with_predictions_and_says_so(
+def test_with_synthetic_camera_motion_predictions_follow_the_samples(
     runs: Path, page: str, tmp_path: Path
 ) -> None:
     folder = shutil.copytree(runs, tmp_path / "runs")
@@ -111,5 +111,5 @@ def test_with_synthetic_camera_motion_the_page_opens_with_predictions_and_says_s
     path.write_text(yaml.safe_dump(yaml.safe_load(path.read_text()) | {"added_camera_motion": 1}))
     moving = build_report(folder, tmp_path / "report").read_text()
     found = re.findall(r'<section id="(\w+)">', moving)
-    assert found[:3] == ["predictions", "samples", "summary"] and found.count("predictions") == 1
+    assert found[:3] == ["samples", "predictions", "baselines"] and found.count("predictions") == 1
     assert "The camera motion of vit is synthetic" in moving and "is synthetic" not in page

@@ -51,7 +51,7 @@ def test_results_of_another_version_are_a_notice_and_no_numbers(runs: Path, tmp_
     path.write_text('{"fvd": 3.0}')
     (group,) = find_groups(tmp_path)
     assert group.results("generation_scores") == {}
-    assert f"{path}: not of this version" in incomplete([group])
+    assert f"{path}: is not in this version" in incomplete([group])
 
 
 def test_finished_runs_need_no_notice(runs: Path) -> None:

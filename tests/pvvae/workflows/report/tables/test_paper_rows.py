@@ -53,7 +53,7 @@ def test_that_tspeed_has_the_encoder_in_it_is_said_to_be_inferred_and_from_what(
     assert INFERRED in generation.remarks
     speeds = {row.name: row.figures[5] for row in ROWS["generation"] if row.latent == "t4s8c16"}
     slow, fast = min(speeds.values()), max(speeds.values())
-    assert f"{fast / slow:.1f} times ({fast} against {slow} it/s)" in INFERRED
+    assert f"a factor of {fast / slow:.1f} ({fast} against {slow} it/s)" in INFERRED
     (reconstruction,) = made({})
     assert INFERRED not in reconstruction.remarks
 
@@ -61,7 +61,7 @@ def test_that_tspeed_has_the_encoder_in_it_is_said_to_be_inferred_and_from_what(
 def test_what_keeps_rows_from_being_compared_is_said() -> None:
     (table,) = made({"17x256x256": results(11), "speed": speed("NVIDIA H100")})
     assert table.references.endswith(
-        "; not comparable: above are 11 clips, speed on NVIDIA H100, batch 4, 17x256x256"
+        "our rows, which use 11 clips, timings on NVIDIA H100, batch 4, 17x256x256"
     )
 
 
@@ -71,7 +71,7 @@ def test_at_another_size_the_papers_rows_are_a_table_of_their_own() -> None:
     assert not any(r.subject.reference for r in ours.rows)
     assert all(r.subject.reference for r in paper.rows)
     assert row(paper, "Wan2.2 VAE")["17x512x512 LPIPS"] == "0.015"
-    assert paper.references.endswith("above are 17x64x64, 11 clips")
+    assert paper.references.endswith("which use 17x64x64, 11 clips")
 
 
 def test_other_clips_under_a_data_sets_name_do_not_share_its_columns() -> None:
@@ -79,7 +79,7 @@ def test_other_clips_under_a_data_sets_name_do_not_share_its_columns() -> None:
     fvd = {"metrics": {"fvd": {"value": 9.0}}, "counts": {"samples": 12, "real": 12}}
     ours, paper = made({"UCF101": fvd}, context)
     assert row(ours, "ours") == {"UCF101 FVD": "9.00"}
-    assert "above are other clips in place of UCF101, 12 clips" in paper.references
+    assert "which use other clips in place of UCF101, 12 clips" in paper.references
 
 
 def test_scores_over_other_classes_have_columns_of_their_own() -> None:

@@ -18,12 +18,12 @@ def test_what_is_written_is_read(tmp_path: Path) -> None:
     ("text", "said"),
     [
         ("not json", "cannot be read as results"),
-        ("[1]", "not of this version's form"),
-        ('{"metrics": {}, "protocol": {}}', "not of this version's form"),
-        ('{"metrics": {"a": 1.0}, "protocol": {}, "counts": {}}', "not of this version's form"),
+        ("[1]", "not in this version's format"),
+        ('{"metrics": {}, "protocol": {}}', "not in this version's format"),
+        ('{"metrics": {"a": 1.0}, "protocol": {}, "counts": {}}', "not in this version's format"),
         (
             '{"metrics": {"a": {"value": "1"}}, "protocol": {}, "counts": {}}',
-            "not of this version's form",
+            "not in this version's format",
         ),
         *(
             (
@@ -43,5 +43,5 @@ def test_anything_else_is_refused_in_one_line(text: str, said: str, tmp_path: Pa
 
 
 def test_a_file_that_is_not_there_is_refused(tmp_path: Path) -> None:
-    with pytest.raises(ConfigError, match="no such file of results"):
+    with pytest.raises(ConfigError, match="no such results file"):
         read_results(tmp_path / "a.json")
