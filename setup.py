@@ -34,6 +34,7 @@ setup(
         "einops>=0.6",
         "filelock>=3.8",
         "hjson>=3.0",  # the parser that DeepSpeed uses for its configs
+        "psutil>=5.9",
         "jinja2>=3.0",
         "webdataset>=1.0",
         "pyyaml>=6.0",

@@ -15,7 +15,7 @@ import yaml
 
 from launchers.closing import counted
 from launchers.jobs.command import ConsoleCommand, typed
-from launchers.jobs.local import UNFINISHED, exit_status, pass_on_niceness, stage_command
+from launchers.jobs.local import UNFINISHED, exit_status, stage_command, start_command
 from launchers.slurm.queue import JOBS, NOISE, log_path
 from launchers.studies.request import StudyRequest
 from pvvae.config import apply_values, decode
@@ -70,16 +70,7 @@ def attempt(
         return Ended(task=task, seconds=0.0, status=ENDED[0], failed="interrupted")
     began = time.monotonic()
     with log.open("ab") as file:
-        # In a session of its own: Ctrl-C would make every process of it print a traceback.
-        process = subprocess.Popen(
-            command,
-            env=os.environ | dict(environment),
-            stdin=subprocess.DEVNULL,
-            stdout=file,
-            stderr=subprocess.STDOUT,
-            start_new_session=True,
-        )
-        pass_on_niceness(process.pid)
+        process = start_command(command, os.environ | dict(environment), log=file)
         status = exit_status(
             _wait_unless_stopped(process) if "command" in task.plain else process.wait()
         )

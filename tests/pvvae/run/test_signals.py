@@ -156,6 +156,7 @@ DEEPSPEED = "deepspeed.launcher.runner --num_gpus 2 --master_port {port} --modul
         long(f"{STUDY} --at-once 2", "SIGTERM to the parent", 143),
         long(f"{STUDY} --at-once 2", "SIGTERM to all", 143),
         long(f"{STUDY} --at-once 1", "closed terminal", 129),
+        long(f"{STUDY} --at-once 1 --processes 2", "SIGTERM to all", 143),
         long("stages long.yaml", "SIGTERM to the parent", STOPPED),
         long(DEEPSPEED, "SIGTERM to all", -signal.SIGTERM),
         long(DEEPSPEED, "SIGTERM to the parent", -signal.SIGTERM),
