@@ -25,6 +25,8 @@ OTHERS = [
     "videos=/no/clips size=small optimizer=muon resolution=96x128 frames=9 fps=10",
     "videos=/no/clips images=/no/stills size=base latent=t4s8c16 backbone=cnn recipe=fast",
 ]
+RESTATED = ("clip_length", "data_size", "drop", "figure5a", "figure5b", "table5", "table6")
+"""Studies that have gained measures, or whose rows now name more runs. Only hashes count."""
 
 
 def commands():
@@ -36,18 +38,20 @@ def commands():
         elif "stages" in data:
             more = SIZES if data.get("variables") or data.get("with_variables") else []
             more = more + BALLS * ("with_balls" in data)
-            yield from (f"study {name} {words}".strip() for words in ["", *more])
+            kind = "hashes" if path.parent.name == "studies" and path.stem in RESTATED else "study"
+            yield from (f"{kind} {name} {words}".strip() for words in ["", *more])
 
 
 def resolved(command):
     kind, name, *words = command.split()
-    if kind == "study":
+    if kind in ("study", "hashes"):
         # Counting FLOPs would take an hour, and depends only on the configs that are compared.
         with mock.patch.object(CellSets, "_flops", return_value=1e9):
             asked = read(find_config(name), words, seeds=[1], only=None)
         study = asked.study
         found = [[str(task.folder), address] for address, task in asked.whole.tasks.items()]
         found += [study.seeds, list(study.measures), repr(study.claims), study.slurm]
+        found = [list(asked.whole.tasks), study.folder] if kind == "hashes" else found
     else:
         pipeline = read_pipeline(find_config(name), words)
         found = [*map(_settings, pipeline.commands), str(pipeline.folder), pipeline.slurm]
