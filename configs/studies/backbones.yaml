@@ -1,14 +1,16 @@
 # The CNN against the Transformer on your videos: at equal training FLOPs, each at its own learning rate.
 # Run: pvvae study configs/studies/backbones.yaml videos=DIR size=small
-# The last two rows show what shared rates would have changed. include=rae adds a VAE on a frozen pretrained encoder,
-# and include=vit_plus adds our Transformer with spatial windows and a head without seams.
+# "networks=[cnn, vit, mine.yaml]" compares exactly those networks, at equal=flops, parameters, time or steps. include=latte then adds
+# generation. sweep=false skips the sweeps.
+# Without networks=, the last two rows show what shared rates would have changed. include=rae adds a VAE on a frozen pretrained
+# encoder, and include=vit_plus adds our Transformer with spatial windows and a head without seams.
 title: "CNN or Transformer, at equal FLOPs"
 folder: runs/studies/backbones
 note: >-
   Both VAEs train from random weights, on images and then on videos. In each stage the Transformer gets the CNN's FLOPs, and each gets the
   best rate of its own sweep. The same Latte then learns their latents. No decoder is fine-tuned, so read gFVD beside the FVD of
   reconstructions. The curves are of the video stage, whose step 0 is the end of image pretraining.
-variables: {videos: data/mine, size: full}
+variables: {videos: data/mine, size: full, networks: null, equal: null, sweep: null}
 seeds: [0, 1, 2]
 count_optimizer: true            # with optimizer=muon, the budgets include its matrix products
 stages:
@@ -52,6 +54,7 @@ factors:
       images: {config: configs/vit/image_pretrain.yaml, rate_of: CNN}
       vae: {config: configs/vit/predictive.yaml, rate_of: CNN}
 optional:
+  latte: {}                      # without networks=, generation is always measured
   vit_plus:
     factors:
       backbone:

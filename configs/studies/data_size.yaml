@@ -7,7 +7,7 @@ title: What twice the videos would gain
 folder: runs/studies/data_size
 note: >-
   The rows differ only in their share of the training videos. All take the same steps, and are scored on the same held-out clips, with pixels
-  in [-1, 1], or in [0, 1] for predicted frames. Each seed draws its own nested subsets. No decoder is fine-tuned. More videos may gain more with longer training or a larger network.
+  in [-1, 1]. Each seed draws its own nested subsets. No decoder is fine-tuned. More videos may gain more with longer training or a larger network.
 variables: {videos: data/mine, size: full, backbone: vit, pipeline: null, subsets: null, forecast: null, latte_videos: null}
 pipelines: [runs/vit]
 seeds: [0, 1]
@@ -36,8 +36,8 @@ measures:
   mse: {stage: vae, of: held_out, value: mse}
   psnr: {stage: vae, of: held_out, value: psnr}
   # These are optional, since earlier releases did not store them, and only balls have a position.
-  prediction: {stage: vae, of: held_out, value: prediction_mse, label: MSE of predicted frames, optional: true}
-  repeated: {stage: vae, of: held_out, value: repeated_mse, label: MSE of a repeated frame, optional: true}
+  prediction: {stage: vae, of: held_out, value: prediction_mse, label: "MSE of predicted frames, in [0, 1]", optional: true}
+  repeated: {stage: vae, of: held_out, value: repeated_mse, label: "MSE of a repeated frame, in [0, 1]", optional: true}
   position: {stage: vae, of: held_out, value: position_error, optional: true}
   pca: {stage: vae, of: held_out, value: pca_psnr, better: higher, optional: true}
 optional:

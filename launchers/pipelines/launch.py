@@ -3,7 +3,8 @@
 import argparse
 import copy
 import sys
-from contextlib import redirect_stdout
+from collections.abc import Callable
+from contextlib import AbstractContextManager, nullcontext, redirect_stdout
 from dataclasses import replace
 from typing import TextIO
 
@@ -18,11 +19,19 @@ from launchers.slurm.site_check import check_driver, check_requests
 from launchers.slurm.site_fit import fitted
 from pvvae.errors import ConfigError
 
+Waiting = Callable[[], AbstractContextManager[None]]
+
 
 def examine(
-    graph: Graph, arguments: argparse.Namespace, *, file: TextIO | None = None
+    graph: Graph,
+    arguments: argparse.Namespace,
+    *,
+    file: TextIO | None = None,
+    waiting: Waiting = nullcontext,
 ) -> list[JobCost]:
     """Print the table of jobs and all problems, unless ``--no-check`` is given.
+
+    The costs are estimated within the context ``waiting``, which may show progress.
 
     Raises:
         ConfigError: if a job would fail, unless this is a dry run.
@@ -35,14 +44,14 @@ def examine(
     with redirect_stdout(sys.stderr):  # checks may print
         refusal = graph.refusal()
         place = place_of(graph, slurm=arguments.slurm, dry_run=dry_run)
-        jobs = job_costs(graph, place)
+        with waiting():
+            jobs = job_costs(graph, place)
         problems = problems_of(graph, jobs, place, fetch=not (dry_run or refusal))
     certain = [] if dry_run else [one.text for one in problems if one.is_certain]
     if len(certain) == 1:
         raise ConfigError(certain[0])
     if not certain:
-        is_script = arguments.slurm and dry_run
-        print(*job_table(jobs, place), sep="\n", file=sys.stderr if is_script else file, flush=True)
+        print(*job_table(jobs, place), sep="\n", file=file, flush=True)
     for problem in [*problems, *([Problem(refusal)] if refusal and dry_run else [])]:
         print(f"{'problem' if problem.is_certain else 'warning'}: {problem.text}", file=sys.stderr)
     if certain:
@@ -50,8 +59,14 @@ def examine(
     return jobs
 
 
-def launch_on_slurm(graph: Graph, arguments: argparse.Namespace) -> list[JobCost]:
-    """Check a graph and submit it. A dry run prints an equivalent shell script instead."""
+def launch_on_slurm(
+    graph: Graph,
+    arguments: argparse.Namespace,
+    *,
+    as_script: bool = True,
+    waiting: Waiting = nullcontext,
+) -> list[JobCost]:
+    """Check a graph and submit it. With ``as_script``, a dry run prints an equivalent script."""
     if not arguments.dry_run and not graph.problems:
         need_sbatch()
     check(graph)
@@ -62,13 +77,14 @@ def launch_on_slurm(graph: Graph, arguments: argparse.Namespace) -> list[JobCost
         _ask_slurm(graph, site, given=given, dry_run=arguments.dry_run)
     for note in notes:
         print(f"pvvae: {note}", file=sys.stderr)
-    jobs = examine(graph, arguments)
+    is_script = arguments.dry_run and as_script
+    jobs = examine(graph, arguments, file=sys.stderr if is_script else None, waiting=waiting)
     costs = {one.job.name: one.cost for one in jobs if one.gpus}
     batches = plan(graph, costs=costs, site=site)
-    if arguments.dry_run:
+    if is_script:
         print("\n".join(script(batches, graph)), flush=True)
         arguments.made = ""  # a script, and nothing else
-    else:
+    elif not arguments.dry_run:
         graph.get_ready()
         submit(batches, graph, site=site)
         arguments.made, arguments.then = "the jobs are submitted", ("pvvae status {folder}",)

@@ -5,7 +5,7 @@ import functools
 import re
 import sys
 import time
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace
 from pathlib import Path
@@ -118,7 +118,11 @@ def status_of(folder: Path) -> Status:
     for failure in failures.values():
         rows.append((one_line(failure.run), one_line(failure.stage), "failed", "", "", ""))
         known.append(_of_attempt(failure))
-    notes = [*(one.note for one in known if one.note), *standings.stuck_lines()]
+    notes = [
+        *(one.note for one in known if one.note),
+        *standings.stuck_lines(),
+        *_study_progress(folder),
+    ]
     return Status(rows=rows, notes=notes, logs=[one.log for one in known if one.log])
 
 
@@ -166,6 +170,15 @@ def _study_failures(folder: Path) -> dict[Path, Attempt]:
         except (OSError, TypeError, ValueError) as error:
             print(f"pvvae: {one_line(f'{path}: cannot be read: {error}')}", file=sys.stderr)
     return {run: attempt for run, attempt in found.items() if not is_any_complete(run)}
+
+
+def _study_progress(folder: Path) -> Iterator[str]:
+    """Yield a line for each study at or below a folder, which counts its finished runs."""
+    for path in find_below(folder, JOURNAL):
+        with suppress(OSError, TypeError, ValueError):  # it is reported with the failures
+            if planned := Journal(path.parent).planned:
+                finished = sum(map(is_any_complete, planned))
+                yield one_line(f"{path.parent}: {finished} of {len(planned)} runs have finished")
 
 
 def _of_attempt(failure: Attempt) -> Standing:

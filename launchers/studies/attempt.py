@@ -289,4 +289,4 @@ def _config(task: Task, asked: StudyRequest) -> Mapping[str, Any]:
     folders = {stage: str(tasks[address].folder) for stage, address in task.needs.items()}
     seed = {} if task.seed is None else {"seed": task.seed}
     plain = {**referred(task.plain, folders), "run": str(task.folder), **seed}
-    return apply_values(plain, asked.comparable(task) | asked.tuning(task))
+    return apply_values(plain, asked.comparable(task) | asked.tuning(task) | asked.tracking(task))

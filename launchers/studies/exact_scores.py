@@ -10,6 +10,7 @@ from dataclasses import replace
 from pvvae.config.layers import Rules, applies
 from pvvae.metrics.score_catalog import Better
 from pvvae.workflows.study.spec.entries import MeasureEntry, Sets, references
+from pvvae.workflows.study.spec.removal import is_users
 from pvvae.workflows.study.spec.sections import MergedStudy
 from pvvae.workflows.study.spec.study import DeclaredStudy
 
@@ -33,11 +34,7 @@ def with_exact_scores(study: DeclaredStudy, merged: MergedStudy) -> DeclaredStud
 
     A study that an earlier release began keeps its gFVD.
     """
-    ours = {
-        name: entry
-        for name, entry in study.measures.items()
-        if all(change.author != "user" for change in merged.changes("measures", name))
-    }
+    ours = {n: one for n, one in study.measures.items() if not is_users(merged, "measures", n)}
     old = next((name for name, entry in ours.items() if entry.value == "fvd"), None)
     scoring = None if old is None else _scoring(study, ours[old])
     if scoring is None or "path" in study.measures or not applies(Rules.V0_9):

@@ -47,7 +47,7 @@ class StudyGraph(Graph):
 
     @cached_property
     def jobs(self) -> list[Job]:
-        """One job for each task, in order, and a last job that writes the report.
+        """One job for each task, in order, and a last job that writes the report, if any.
 
         As in a pipeline, a stage waits for the jobs that write its declared inputs. It also waits
         for what only the study knows: its sweep, and other stages that its entry names.
@@ -67,12 +67,16 @@ class StudyGraph(Graph):
             for folder in _written_by(job):
                 folders.setdefault(folder, []).append(len(jobs))
             jobs.append(job)
+        if self.asked.is_measuring:
+            return jobs
         report, after = self.asked.asking(self.asked.seeds, "--report"), tuple(numbers.values())
         return [*jobs, Job(name="report", command=report, after=after, state="repeats")]
 
     def get_ready(self) -> None:
-        """Store the FLOP counts, so that the steps which follow from budgets stay fixed."""
+        """Store the FLOP counts, which fix the steps, and the runs that ``status`` counts."""
         self.asked.keep_counts()
+        finished = (task for task in self.asked.whole.tasks.values() if is_done(task))
+        self.asked.journal.plan(t.folder for t in (*finished, *self.asked.expansion.tasks.values()))
         super().get_ready()
 
     def _fresh_command(self) -> str:

@@ -39,7 +39,8 @@ class _Runner(Runner[Ended]):
     """Retries a failed run and then gives it up. The other runs continue."""
 
     def __init__(self, asked: StudyRequest, *, at_once: int, processes: int) -> None:
-        super().__init__(StudyGraph.of(asked).jobs[:-1], at_once=at_once, processes=processes)
+        jobs = StudyGraph.of(asked).jobs[: len(asked.expansion.tasks)]  # without the report
+        super().__init__(jobs, at_once=at_once, processes=processes)
         self._asked, self._machine = asked, machine()
         self._flops = TrainingFlops(asked.folder, count_optimizer=asked.study.count_optimizer)
         self._tasks = list(asked.expansion.tasks.values())
@@ -52,7 +53,11 @@ class _Runner(Runner[Ended]):
     def run(self) -> int:
         self._settle_cells()
         with saving_at_signals() as self._request:
-            return self._request.status(super().run() or min(self._failed, 1))
+            return self._request.status(super().run() or int(self._has_failed))
+
+    @property
+    def _has_failed(self) -> bool:
+        return bool(self._failed or (self._asked.is_measuring and self.order.failed))
 
     @property
     def is_stopping(self) -> bool:
@@ -132,7 +137,7 @@ class _Runner(Runner[Ended]):
         left = [self._tasks[number] for number in (*self.order.left, *self.running)]
         runs = f"{len(self.order.done)}/{len(self._tasks)} runs"
         print(
-            f"[{runs}, {cells - len(self._open)}/{cells} cells, "
+            f"[{runs}, {cells - len(self._open)}/{cells} outcomes, "
             f"{minutes:.1f} min] {ended.task.name}: {ended.seconds:.0f} s; "
             f"{estimate(self._asked, left, at_once=self.at_once)}",
             flush=True,

@@ -1,7 +1,7 @@
 """A study's file, read and expanded: every config decoded by its stage, nothing run yet."""
 
 import itertools
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from functools import cached_property, partial
@@ -10,6 +10,9 @@ from typing import Any
 
 from launchers.jobs.command import Command, ConsoleCommand, StageCommand, typed
 from launchers.pipelines.annotations import skipping_unreadable, take_skip_unreadable
+from launchers.recipe import Recipe
+from launchers.studies.equal_costs import EqualCosts, with_timing_stages
+from launchers.studies.networks import equal_of
 from launchers.studies.origins import StatedSets, runs_kept
 from launchers.studies.resolver import (
     ADAMW,
@@ -21,6 +24,7 @@ from launchers.studies.resolver import (
     config_path,
     optimizer_names,
 )
+from launchers.studies.subsets import videos_for_training
 from launchers.studies.variables import has_variables, preparations_of, read_with_variables
 from pvvae import config as codec
 from pvvae import formats
@@ -38,6 +42,7 @@ from pvvae.run.resume import MIGRATED, bound
 from pvvae.workflows.plan.measured import is_option
 from pvvae.workflows.study.outcomes import OUTCOMES, Arm, read_outcomes
 from pvvae.workflows.study.runs.journal import Journal
+from pvvae.workflows.study.runs.network_facts import unequal_compression, unequal_parameters
 from pvvae.workflows.study.runs.rate_choice import stored_choice
 from pvvae.workflows.study.spec.entries import CONFIG, referred
 from pvvae.workflows.study.spec.expansion import (
@@ -49,9 +54,10 @@ from pvvae.workflows.study.spec.expansion import (
     without_assumed,
 )
 from pvvae.workflows.study.spec.law_study import LawStudy
+from pvvae.workflows.study.spec.removal import without_nulls, without_removed
 from pvvae.workflows.study.spec.sections import Conditions, merge_study
 from pvvae.workflows.study.spec.study import Study, decode_study
-from pvvae.workflows.study.spec.variations import RATE, with_sweep_stages
+from pvvae.workflows.study.spec.variations import RATE, SWEEP, with_sweep_stages
 
 
 class PipelineRuns:
@@ -116,7 +122,16 @@ class StudyRequest:
     """The FLOP counts used to convert the study's compute budgets into training steps."""
     preparations: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
     """By stage, the commands that prepare ``videos=`` and ``images=`` from where they are now."""
+    videos: int | None = None
+    """The likely number of training videos, in a study of scaling over them."""
     stated: StatedSets | None = field(default=None, compare=False, repr=False)
+    flops: Callable[[Arm, str], float] | None = field(default=None, compare=False, repr=False)
+    """A function that counts the training FLOPs of a row's stage."""
+
+    @property
+    def is_measuring(self) -> bool:
+        """Whether it only times the networks' steps, since their budgets are not known yet."""
+        return bool(self.expansion.others)
 
     @cached_property
     def _arms(self) -> dict[str, Arm]:
@@ -201,7 +216,7 @@ class StudyRequest:
         if self.study.plugins:
             sets["plugins"] = list(task.plain["plugins"])
         sets = self.comparable(task) | sets
-        sets = {"run": str(task.folder), **sets, **seed, **self.tuning(task)}
+        sets = {"run": str(task.folder), **sets, **seed, **self.tuning(task), **self.tracking(task)}
         return StageCommand(
             config=config_path(entry, task.sets), sets=sets, changes=self._changes(task, sets)
         )
@@ -211,6 +226,24 @@ class StudyRequest:
         peers = (c.runs[task.stage].folder for c in self.whole.cells if task.stage in c.runs)
         sets = comparable_sets(str(task.plain.get("stage")), task.folder, among=peers)
         return {key: value for key, value in sets.items() if key not in task.sets}
+
+    def tracking(self, task: Task) -> dict[str, Any]:
+        """The overrides that group a study's tracked runs, and name each after its rows."""
+        own = task.plain.get("tracking") or {}
+        if own.get("wandb", "disabled") == "disabled" and not own.get("trackio"):
+            return {}
+        cells = (c for c in self.whole.cells if task.address in {t.address for t in c.tasks})
+        arms = [cell.arm for cell in cells]
+        # A run that several rows share is named by what they have in common.
+        labels = [v for f, v in (arms[0] if arms else {}).items() if all(a[f] == v for a in arms)]
+        seed = [] if task.seed is None else [f"seed {task.seed}"]
+        swept = task.stage.endswith(SWEEP)
+        last = [f"rate {task.plain['optimizer']['lr']:g}"] if swept else seed
+        names = {
+            "group": self.study.folder.removeprefix("runs/studies/"),
+            "name": ", ".join([*labels, task.stage, *last]),
+        }
+        return {f"tracking.{key}": name for key, name in names.items() if not own.get(key)}
 
     def tuning(self, task: Task) -> dict[str, Any]:
         """The overrides that ``tune`` adds to a run; all runs of a stage keep the same keys."""
@@ -305,7 +338,8 @@ def _read(
         preparations = preparations_of(recipe)
     else:
         merged = merge_study(path, words, Conditions())
-        study = decode_study(merged.data, path)
+        adapt = partial(without_removed, merged=merged)
+        study = decode_study(without_nulls(merged, path), path, adapt=adapt)
         stated = StatedSets.without_variables(study, merged)
         _refuse_latent_factors(path, study)
     chosen = tuple(dict.fromkeys(study.seeds if seeds is None else seeds))
@@ -319,21 +353,28 @@ def _read(
         else:
             partly = list(stated.notes())
         study = with_sweep_stages(study)
+        equal = equal_of(study)
+        study = with_timing_stages(study) if equal == "time" else study
         resolver = Resolver(study)
-        has_own_sets = recipe and not stated.study.laws
-        sets_of = CellSets(study, resolver, stated if has_own_sets else stated.of(study))
+        own_sets = stated if recipe and not stated.study.laws else stated.of(study)
+        sets_of = CellSets(study, resolver, own_sets)
+        if equal is not None and equal != "flops":
+            sets_of = EqualCosts(study, resolver, own_sets, equal=equal)
         whole = expand(
             study,
             _with_earlier(study, chosen),
             resolver.resolve,
             sets_of=sets_of,
             find_run=PipelineRuns(study.pipelines).find,
+            code_of=resolver.code,
         )
         _check_readings(study, whole)
         _check_plugin_measures(study, whole)
     except ConfigError as error:
         raise ConfigError(f"{path}: {error}") from None
     caveats = _uncounted_optimizer(study, whole, counted=sets_of.count_optimizer)
+    caveats += unequal_compression(study, whole.cells)
+    caveats += unequal_parameters(study, whole.cells) if equal == "parameters" else []
     note = " ".join([*caveats, study.note]).strip()
     study = replace(study, count_optimizer=sets_of.count_optimizer, note=note)
     cells = _chosen([c for c in whole.cells if c.seed in chosen], only)
@@ -342,21 +383,31 @@ def _read(
 
         cells = cells_to_run(study, cells)
         problems += missing_forecasts(study, cells)
+    measuring = tuple(sets_of.measuring.values()) if isinstance(sets_of, EqualCosts) else ()
     return StudyRequest(
         path=path,
         overrides=tuple(overrides),
         study=study,
         seeds=chosen,
-        expansion=Expansion(cells=cells),
+        expansion=Expansion(cells=(), others=measuring) if measuring else Expansion(cells=cells),
         whole=whole,
         journal=Journal(Path(study.folder), shared=taken(study, whole)),
         notes=(*(recipe.notes if recipe else ()), *partly, *caveats),
         problems=tuple(problems),
         gpu=recipe.gpu if recipe else None,
-        counts=sets_of.counts,
+        counts=dict(sets_of.counts),
+        flops=sets_of.flops,
         preparations=preparations,
         stated=stated,
+        videos=_scaled_videos(study, recipe),
     )
+
+
+def _scaled_videos(study: Study, recipe: Recipe | None) -> int | None:
+    is_scaled = study.answer.kind == "scaling" and study.answer.x == "videos"
+    if not (is_scaled and recipe and recipe.train) or recipe.problems:
+        return None
+    return videos_for_training(recipe)[0]
 
 
 def taken(study: Study, whole: Expansion) -> dict[Path, set[str]]:

@@ -1,6 +1,7 @@
 """Resolving the configs of a study's stages under the overrides of each cell."""
 
 import difflib
+import functools
 import hashlib
 import io
 import json
@@ -15,9 +16,11 @@ from launchers import cli
 from launchers.shipped_configs import config_named
 from pvvae import config as codec
 from pvvae import formats
+from pvvae.config.layers import Rules, applies
 from pvvae.config.reading import read_object
 from pvvae.errors import ConfigError, quoted
-from pvvae.run.declarations import interface_of
+from pvvae.run.declarations import declared_inputs, interface_of
+from pvvae.run.fingerprints import fingerprint
 from pvvae.run.interface import NETWORKS
 from pvvae.workflows.study.outcomes import Arm, arm_name
 from pvvae.workflows.study.spec.entries import (
@@ -89,12 +92,22 @@ def as_in_study(data: Mapping[str, Any], path: Path) -> dict[str, Any]:
     return {key: value for key, value in plain.items() if key != "run"}
 
 
+def _read(plain: Mapping[str, Any]) -> dict[str, str]:
+    """The trained networks that a config names, by their keys."""
+    from pvvae.run.run import NETWORK_INPUTS
+
+    inputs = declared_inputs(plain).items()
+    return {key: one.name for key, one in inputs if one.holds in NETWORK_INPUTS}
+
+
 class Resolver:
     """Resolves the stages' configs under a cell's overrides, reading each YAML file once."""
 
     def __init__(self, study: Study) -> None:
         self._study = study
         self._files: dict[Path, Mapping[str, Any]] = {}
+        self._plugins: dict[tuple[str, str], list[str]] = {}
+        self._digests: dict[str, str] = {}
 
     def resolve(self, stage: str, sets: Sets) -> Mapping[str, Any]:
         """The whole config as plain data."""
@@ -110,7 +123,44 @@ class Resolver:
             keys = ("latent_channels", "groups", "num_classes")
             left = {key for key in keys if data["denoiser"].get(key) is None}
             plain |= {ASSUMED: sorted(left)} if left else {}
+        if self._study.plugins and self._only_reads_runs(plain):
+            # Those runs name their own plugins. With all of them, this one would count as
+            # outdated by an edit of another row's network.
+            plain["plugins"] = self._used_plugins(stage, sets)
         return plain
+
+    def code(self, stage: str, sets: Sets) -> list[str]:
+        """The digests of the plugins that a stage's config chooses something from."""
+        if self._study.stages[stage].command is not None:
+            return []
+        used = self._used_plugins(stage, sets)
+        for name in set(used) - self._digests.keys():
+            self._digests[name] = found.digest if (found := fingerprint(name)) else ""
+        return sorted(self._digests[name] for name in used)
+
+    def _used_plugins(self, stage: str, sets: Sets) -> list[str]:
+        from pvvae.run.run import unused_plugins
+        from stages import program
+
+        if (key := (stage, repr(sets))) not in self._plugins:
+            entry = self._study.stages[stage]
+            used = (data := self._data(entry, sets))["plugins"]
+            if used:
+                config = program.decode(data, config_path(entry, sets))[1]
+                # The networks that it reads are left out, since their runs have their own hashes.
+                kept = ("stage", "sampler", "plugins")
+                kind = {k: v for k, v in program.resolved(config).items() if k in kept}
+                unused = unused_plugins(config, kind)
+                used = [name for name in config.plugins if name not in unused]
+            self._plugins[key] = used
+        return self._plugins[key]
+
+    def _only_reads_runs(self, plain: Mapping[str, Any]) -> bool:
+        """Whether a stage trains nothing, and takes its networks from the study's own runs."""
+        sources = [next(references(name), "") for name in _read(plain).values()]
+        stages = self._study.stages
+        is_own = all(name in stages and stages[name].config for name in sources)
+        return bool(sources) and is_own and not interface_of(plain).trains
 
     def whole(self, stage: str, sets: Sets) -> Mapping[str, Any]:
         """A stage's resolved config, including the keys that its address leaves out."""
@@ -156,6 +206,8 @@ UNCOUNTED = ("run", "seed", "init", "optimizer", "plugins", "loop")
 """Keys that the networks' FLOPs do not depend on."""
 OPTIMIZER = "+optimizer:"
 """In the name of a stored count, the mark of the optimizers' FLOPs."""
+SECONDS = "seconds:"
+"""In the name of a stored count, the mark of a step's measured time."""
 
 
 def is_relative(value: Any) -> bool:
@@ -177,7 +229,8 @@ class CellSets:
         stored = read_object(path) if path.is_file() else {}
         self.counts: dict[str, float] = formats.check(stored, path)
         """The FLOP counts to store in the file :data:`BUDGETS`."""
-        begun_without = bool(self.counts) and not any(OPTIMIZER in name for name in self.counts)
+        counted = [name for name in self.counts if not name.startswith(SECONDS)]
+        begun_without = bool(counted) and not any(OPTIMIZER in name for name in counted)
         self.count_optimizer = study.count_optimizer and not begun_without
         """Whether budgets include optimizer FLOPs; never if the study began without them."""
 
@@ -256,48 +309,76 @@ class CellSets:
         plain = self._resolver.whole(stage, sets)
         if interface_of(plain).output not in NETWORKS:
             raise ConfigError(f"{FLOPS}: is for stages that train, and {plain['stage']} does not")
-        if budget == BASELINE:
-            baseline = self._study.arm({})
-            if arm == baseline:
-                return sets
-            budget = self._flops(baseline, stage, self(baseline, stage))
-        steps = round(plain["steps"] * budget / (own := self._flops(arm, stage, sets)))
-        if steps < 1:
-            one = own / plain["steps"]
-            raise ConfigError(f"{FLOPS}: {budget:.3g} is less than a step, which takes {one:.3g}")
+        if budget != BASELINE:
+            steps = self._steps_within(budget, arm, stage, sets)
+        elif arm == self._study.arm({}):
+            return sets
+        else:
+            sets, steps = self._like_baseline(arm, stage, sets)
         if steps == plain["steps"]:
             return sets
         changes = at_length(plain, steps) | validation_interval(plain, steps)
         return {key: value for key, value in sets.items() if key not in changes} | changes
 
+    def _like_baseline(self, arm: Arm, stage: str, sets: Sets) -> tuple[Sets, int]:
+        """The overrides and the steps with which a row costs as much as the baseline."""
+        budget = self.flops(self._study.arm({}), stage)
+        return sets, self._steps_within(budget, arm, stage, sets)
+
+    def _steps_within(self, budget: float, arm: Arm, stage: str, sets: Sets) -> int:
+        planned = self._resolver.whole(stage, sets)["steps"]
+        steps: int = round(planned * budget / (own := self._flops(arm, stage, sets)))
+        if steps < 1:
+            one = own / planned
+            raise ConfigError(f"{FLOPS}: {budget:.3g} is less than a step, which takes {one:.3g}")
+        return steps
+
+    def flops(self, arm: Arm, stage: str) -> float:
+        """The FLOPs of all steps of a row's stage, as budgets count them."""
+        return self._flops(arm, stage, self(arm, stage))
+
     def _flops(self, arm: Arm, stage: str, sets: Sets) -> float:
         """FLOPs of all steps of a stage with these overrides."""
         from launchers.planned_items import coming_latents
         from pvvae.workflows.plan.compute import micro_batch_flops, optimizer_flops, step_flops
+        from pvvae.workflows.plan.cost import cached_count
         from pvvae.workflows.plan.stage import stage_of
         from stages import program
 
         plain = self._resolver.whole(stage, sets)
         earlier = self._encoders(arm, plain.get("latents"))
         content = [_counted(one) for one in (plain, *earlier.values())]
-        name = hashlib.sha256(json.dumps(content, sort_keys=True).encode()).hexdigest()[:16]
+        name, code = _name_of(content), self._resolver.code(stage, sets)
+        if code and (name not in self.counts or applies(Rules.V0_9)):
+            name = _name_of([*content, code])  # an edit of a plugin may change its FLOPs
         names = [name]
         if self.count_optimizer:
             names.append(name + OPTIMIZER + ",".join(optimizer_names(plain)))
-        if not self.counts.keys() >= set(names):
+
+        @functools.cache
+        def work() -> tuple[Any, int]:
             path = Path(stage)
             config, grid = program.decode(plain, path)[1], None
             if "denoiser" in plain:
                 made = {at: program.decode(one, path)[1] for at, one in earlier.items()}
                 config, grid = coming_latents(config, path, made)
             frozen, sp_size = interface_of(plain).output == "decoder", config.sequence_parallel
-            work = stage_of(config, freeze_encoder=frozen, processes=sp_size, grid=grid)
-            if name not in self.counts:
-                micro_batches = [micro_batch_flops(work, bucket) for bucket in work.buckets]
-                each = step_flops(work, micro_batches, processes=sp_size).all_processes
-                self.counts[name] = work.steps * each
-            if self.count_optimizer:
-                self.counts[names[-1]] = optimizer_flops(work)
+            return stage_of(config, freeze_encoder=frozen, processes=sp_size, grid=grid), sp_size
+
+        def of_networks() -> float:
+            planned, sp_size = work()
+            micro_batches = [micro_batch_flops(planned, bucket) for bucket in planned.buckets]
+            each = step_flops(planned, micro_batches, processes=sp_size).all_processes
+            return float(planned.steps * each)
+
+        # A stored name leaves out what a denoiser's given latents and the optimizer's keys decide.
+        is_whole = "denoiser" not in plain or bool(earlier)
+        for one, count in zip(
+            names, (of_networks, lambda: optimizer_flops(work()[0])), strict=False
+        ):
+            if one not in self.counts:
+                key = _name_of([one, code, plain["optimizer"] | {"lr": None}])
+                self.counts[one] = cached_count(key, count) if is_whole else count()
         return sum(self.counts[one] for one in names)
 
     def _encoders(self, arm: Arm, value: Any) -> dict[Path, Mapping[str, Any]]:
@@ -309,6 +390,10 @@ class CellSets:
                 found[Path(f"${stage}").absolute()] = plain
                 found |= self._encoders(arm, plain.get("vae"))
         return found
+
+
+def _name_of(content: object) -> str:
+    return hashlib.sha256(json.dumps(content, sort_keys=True).encode()).hexdigest()[:16]
 
 
 def optimizer_names(plain: Mapping[str, Any]) -> list[str]:

@@ -1,11 +1,10 @@
 """A study's printed plan, the expected time of its remaining runs, and its training FLOPs."""
 
-import functools
-import json
 import math
 import statistics
 from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
 from typing import Any
@@ -13,8 +12,8 @@ from typing import Any
 from launchers.closing import counted
 from launchers.jobs.command import StageCommand, typed
 from launchers.status.runs import hours
+from launchers.studies.networks import equal_of
 from launchers.studies.request import UNCHOSEN, StudyRequest, taken
-from pvvae import config as codec
 from pvvae import formats
 from pvvae.config.layers import Change
 from pvvae.config.reading import read_object
@@ -22,7 +21,10 @@ from pvvae.errors import ConfigError, one_line, quoted
 from pvvae.files import write_json
 from pvvae.run.declarations import interface_of
 from pvvae.run.interface import NETWORKS
+from pvvae.workflows.plan.table import columns
+from pvvae.workflows.study.outcomes import arm_name
 from pvvae.workflows.study.runs.gathering import is_done
+from pvvae.workflows.study.runs.network_facts import facts_of, row_facts, vae_run
 from pvvae.workflows.study.runs.staleness import why_another
 from pvvae.workflows.study.spec.expansion import Task, Trial
 from pvvae.workflows.study.spec.law_study import network_key
@@ -110,7 +112,8 @@ def size_of(task: Task) -> float:
     if not interface_of(plain).trains:
         return float(num) if type(num := plain.get("num")) is int and num > 0 else 1.0
     key = network_key(plain)
-    parameters = _parameters(key, json.dumps(plain.get(key), sort_keys=True))
+    facts = facts_of(plain.get(key) or {}, key=key)
+    parameters = max(facts.parameters, 1) if facts else 1
     return float(max(_own_steps(plain), 1) * _inputs(plain) * parameters)
 
 
@@ -133,48 +136,76 @@ def _inputs(plain: Mapping[str, Any]) -> float:
     return float(plain["data"]["slots"] * sum(pixels) / len(pixels))
 
 
-@functools.cache
-def _parameters(key: str, network: str) -> int:
-    import torch
-
-    from arch.interface import BackboneConfig, DenoiserConfig
-
-    family: Any = DenoiserConfig if key == "denoiser" else BackboneConfig
-    try:
-        with torch.device("meta"), torch.random.fork_rng(devices=[]):
-            built = codec.decode(family, json.loads(network), key).build()
-    except Exception:  # a network that cannot be built without memory may still train
-        return 1
-    return max(int(sum(parameter.numel() for parameter in built.parameters())), 1)
-
-
 # --- The printed plan
 
+MOST_ROWS = 12
+"""The most rows in the table of networks, so that a plan fits on one screen."""
 
-def plan_lines(asked: StudyRequest, *, commands: bool) -> Iterator[str]:
-    """The lines of a study's plan. ``commands`` adds each cell, and each run's command."""
+
+def plan_lines(asked: StudyRequest, *, commands: bool, stages: bool = True) -> Iterator[str]:
+    """The lines of a study's plan, without its cost.
+
+    ``commands`` adds each cell, and each run's command. ``stages`` adds a line for each stage.
+    """
     expansion, study = asked.expansion, asked.study
-    if not expansion.cells:
+    if not (tasks := expansion.tasks):
         yield f"{study.title}: nothing left to run"
         return
-    tasks = expansion.tasks
     done = {address for address, task in tasks.items() if is_done(task)}
     arms = len({tuple(cell.arm.items()) for cell in expansion.cells})
     seeds = len({cell.seed for cell in expansion.cells})
-    size = f"{counted(arms, 'cell')} x {counted(seeds, 'seed')}"
-    yield f"{study.title}: {size}, {counted(len(tasks), 'run')}"
+    size = f"{counted(arms, 'row')} x {counted(seeds, 'seed')}, {counted(len(tasks), 'run')}"
+    if asked.is_measuring:
+        size = f"{counted(len(tasks), 'short run')} first measure the time of each network's steps"
+    yield f"{study.title}: {size}"
+    yield from _networks(asked)
     if commands:
         yield from _cells(asked, done)
-    yield from _stages(asked, done)
+    if commands or stages:
+        yield from _stages(asked, done)
     yield from _shared(asked)
     for why in dict.fromkeys(filter(None, (why_another(cell, study) for cell in expansion.cells))):
-        yield one_line(f"outdated, so its cells get no scores: {why}")
-    left = [task for address, task in tasks.items() if address not in done]
-    yield estimate(asked, left, at_once=study.at_once)
+        yield one_line(f"outdated, so its rows get no scores: {why}")
     if commands:
-        for task in left:
-            yield typed(asked.command(task))
+        yield from (typed(asked.command(t)) for address, t in tasks.items() if address not in done)
         yield f"# then {asked.folder}/index.html"
+
+
+def _networks(asked: StudyRequest) -> Iterator[str]:
+    """A table of each row's VAE, if the rows differ in their networks."""
+    cells = {arm_name(cell.arm): cell for cell in asked.expansion.cells or asked.whole.cells}
+    rows, target = [], None
+    if equal_of(asked.study) == "parameters":
+        baseline = next(cell for cell in asked.whole.cells if cell.arm == asked.study.arm({}))
+        target = row_facts(asked.study, baseline)
+    for name, cell in cells.items():
+        run, facts = vae_run(asked.study, cell), row_facts(asked.study, cell)
+        if run is not None and facts is not None:
+            is_open = asked.is_measuring and cell.arm != asked.study.arm({})
+            costs = ["-", "-"] if is_open else [_flops(asked, cell), f"{run.plain['steps']:,}"]
+            parameters = f"{facts.parameters:,}"
+            if target is not None and facts.parameters != target.parameters:
+                parameters += f" ({facts.parameters / target.parameters - 1:+.1%})"
+            rows.append([one_line(name), parameters, facts.latent, *costs])
+    if rows:
+        heads = ["Row", "parameters", "latents", "FLOPs of the VAE", "steps on videos"]
+        yield from columns(heads, rows[:MOST_ROWS], least=0).splitlines()
+        yield from [f"and {len(rows) - MOST_ROWS} more rows"] * (len(rows) > MOST_ROWS)
+
+
+def _flops(asked: StudyRequest, cell: Trial) -> str:
+    """The FLOPs of all stages that train a row's VAE."""
+    stages = [stage for stage, task in cell.runs.items() if "backbone" in task.plain]
+    with suppress(Exception):  # a network that only runs on real tensors may still train
+        assert asked.flops is not None
+        return f"{sum(asked.flops(cell.arm, stage) for stage in stages):.2e}"
+    return "-"
+
+
+def remaining(asked: StudyRequest) -> str:
+    """A line with the number of runs that are left, and their expected time."""
+    left = [task for task in asked.expansion.tasks.values() if not is_done(task)]
+    return estimate(asked, left, at_once=asked.study.at_once)
 
 
 def explained_config(asked: StudyRequest, name: str) -> str:
@@ -218,7 +249,7 @@ def estimate(asked: StudyRequest, left: Sequence[Task], *, at_once: int) -> str:
     unknown = dict.fromkeys(t.stage for t, each in zip(left, expected, strict=True) if each is None)
     seconds = sum(filter(None, expected))
     if not seconds:
-        return f"{number} left; how long is known once the first cell is finished"
+        return f"{number} left; the time is estimated once the first runs have finished"
     time = hours(max(seconds / at_once, 60))
     if unknown:
         return f"{number} left, about {time} plus the unknown time of {', '.join(unknown)}"
@@ -240,7 +271,7 @@ def _stages(asked: StudyRequest, done: set[str]) -> Iterator[str]:
     for address, task in expansion.tasks.items():
         runs.setdefault(task.stage, []).append(address)
     for stage, addresses in runs.items():
-        shared = f" for {serves[stage]} cells" if len(addresses) < serves[stage] else ""
+        shared = f", used {serves[stage]} times" if len(addresses) < serves[stage] else ""
         finished = sum(address in done for address in addresses)
         what = study.stages[stage].config or study.stages[stage].command
         number = counted(len(addresses), "run")

@@ -19,6 +19,7 @@ from launchers.recipe.sizes import LADDER, SHIPPED, read_size, size_label
 from launchers.shipped_configs import config_named
 from launchers.slurm.resources import over_defaults
 from launchers.studies.exact_scores import with_exact_scores
+from launchers.studies.networks import EQUAL, NAME, NETWORK, equal_of, with_networks, with_own_class
 from launchers.studies.origins import StatedSets, attributed
 from launchers.studies.resolver import is_relative
 from launchers.studies.subsets import with_subsets, without_empty_subsets
@@ -42,6 +43,7 @@ from pvvae.toy.shapes import BALLS
 from pvvae.workflows.study.outcomes import MARK, Arm, arm_name
 from pvvae.workflows.study.spec.entries import CONFIG, FLOPS, RATE_OF, Sets, StageEntry
 from pvvae.workflows.study.spec.expansion import Task
+from pvvae.workflows.study.spec.removal import without_nulls, without_removed
 from pvvae.workflows.study.spec.sections import Conditions, MergedStudy, merge_study
 from pvvae.workflows.study.spec.study import DeclaredStudy, Study, decode_study
 from stages import program
@@ -145,7 +147,7 @@ OUT = "out"
 """Key of such a stage that names the prepared folder."""
 SHORT_SIDE = "prepare.short_side"
 SIDES = ("train", "held_out")
-BUCKETS, CLIP_FRAMES, NETWORK = "data.buckets", "clip_frames", "network"
+BUCKETS, CLIP_FRAMES = "data.buckets", "clip_frames"
 SHAPING = (CONFIG, BUCKETS, CLIP_FRAMES, LATENT, NETWORK)
 """The keys of a factor that sizes and data depend on. Three are not config keys. ``clip_frames``
 gives every bucket that many frames, and keeps the pixels of a batch about equal. ``latent`` sets
@@ -182,6 +184,7 @@ def read_with_variables(path: Path, words: Sequence[str]) -> tuple[Study, Stated
     own = [word for word in words if is_own(word) and word.partition("=")[0] not in declared]
     request = RecipeRequest.read([word for word in words if word not in own])
     typed, keys = request.variables, request.keys
+    are_rows_typed = not keys.keys().isdisjoint(("networks", "equal"))
     given = {**(declared if isinstance(declared, Mapping) else {})}
     nested = codec.apply_overrides({}, own).get("variables")
     for name, value in nested.items() if isinstance(nested, Mapping) else ():
@@ -194,14 +197,16 @@ def read_with_variables(path: Path, words: Sequence[str]) -> tuple[Study, Stated
     conditions = Conditions(adapted=adapted, size=asked, on_balls=on_balls)
     merged = merge_study(path, own, conditions)
     placeholders: dict[str, Any] = {}
+    notes: list[str] = []
 
     def with_own_variables(study: DeclaredStudy) -> DeclaredStudy:
         own_variables = (item for item in study.variables.items() if not is_variable(item[0]))
         placeholders.update({name: keys.pop(name, value) for name, value in own_variables})
-        study = with_subsets(study, placeholders)
+        study = with_subsets(without_removed(study, merged), placeholders)
+        study = with_networks(study, placeholders, merged, notes)
         return with_exact_scores(study, merged) if on_balls else study
 
-    study = decode_study(merged.data, path, adapt=with_own_variables)
+    study = decode_study(without_nulls(merged, path), path, adapt=with_own_variables)
     if (pipeline := study.variables.get(PIPELINE) if pipeline is None else pipeline) is not None:
         if typed:
             raise ConfigError(f"{next(iter(typed))}: comes from {pipeline}; leave one of them out")
@@ -222,9 +227,10 @@ def read_with_variables(path: Path, words: Sequence[str]) -> tuple[Study, Stated
         study = without_empty_subsets(study, recipe)
     except ConfigError as error:
         raise ConfigError(f"{path}: {error}") from None
-    fixed = {word.partition("=")[0] for word in own} | (
-        {"folder"} if declared and not typed and pipeline is None else set()
-    )
+    recipe.notes += notes
+    is_as_declared = not typed and pipeline is None and not (equal_of(study) and are_rows_typed)
+    fixed = {word.partition("=")[0] for word in own}
+    fixed |= {"folder"} if declared and is_as_declared else set()
     places = _places(study, recipe)
     if pipeline is not None:
         places = {"folder": f"{study.folder}/from_{Path(study.pipelines[0]).absolute().name}"}
@@ -246,6 +252,7 @@ def read_with_variables(path: Path, words: Sequence[str]) -> tuple[Study, Stated
         else:
             own = {k: v for k, v in _of_factors(study, arm, stage).items() if k not in SHAPING[1:]}
             found = {**sets[variant], **own}
+            found = with_own_class(found) if NAME in own and NETWORK in variant[1] else found
         return _on_clips(_filled(found, placeholders), recipe)
 
     changes = {variant: stage.changes for variant, stage in zip(sets, recipe.stages, strict=True)}
@@ -284,6 +291,10 @@ def _places(study: Study, recipe: Recipe) -> dict[str, Any]:
     networks = list(dict.fromkeys(one["name"] for one in backbones if isinstance(one, Mapping)))
     size = recipe.name.removeprefix(f"{[one for one in backbones if one][-1]['name']}_")
     names = [f"{network}_{size}" for network in networks]
+    if equal := equal_of(study):  # the folder stays the same when a network is added
+        folders = {one: f"{study.folder}/{size}_equal_{one}" for one in EQUAL}
+        others = (f"{study.folder}/{size}", *folders.values())
+        return {"folder": folders[equal], "shares": (*study.shares, *others)}
     return {
         "folder": f"{study.folder}/{recipe.name if len(networks) == 1 else size}",
         "shares": tuple(f"{folder}/{name}" for folder in study.shares for name in names),

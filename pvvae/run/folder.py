@@ -2,7 +2,7 @@
 
 import json
 import re
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
@@ -284,14 +284,28 @@ def device_hours(folder: Path) -> dict[int, float]:
     if path.exists():
         with expected_form(path):
             begun_with = int(read_object(path).get("processes") or 1)
-    hours, before = {0: 0.0}, 0
+    return _added_up(folder, lambda times: (times.get("processes") or begun_with) / 3600)
+
+
+def training_seconds(folder: Path) -> dict[int, float]:
+    """For each logged step, the seconds on the clock that a run has trained up to it.
+
+    Start-up, evaluations, checkpoints and interruptions are left out.
+
+    Raises:
+        ConfigError: if its log is damaged.
+    """
+    return _added_up(folder, lambda times: 1.0)
+
+
+def _added_up(folder: Path, weight: Callable[[Mapping[str, Any]], float]) -> dict[int, float]:
+    total, before = {0: 0.0}, 0
     for line in read_metrics(folder):
         times = line.get("times", {})
         if (pace := times.get("seconds_per_step")) is not None:
-            spent = pace * (line["step"] - before) * (times.get("processes") or begun_with)
-            hours[line["step"]] = hours[before] + spent / 3600
+            total[line["step"]] = total[before] + pace * (line["step"] - before) * weight(times)
             before = line["step"]
-    return hours
+    return total
 
 
 # --- Overfitting tests

@@ -11,7 +11,7 @@ import sys
 import uuid
 from collections.abc import Callable
 from contextlib import redirect_stdout
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from functools import partial
 from pathlib import Path
 from typing import Any, Literal, Protocol
@@ -41,6 +41,11 @@ class TrackingConfig:
     it, unless trackio's own TRACKIO_SPACE_ID or TRACKIO_SERVER_URL name another place."""
     project: str = "pvvae"
     """Project name in Weights & Biases and trackio."""
+    group: str | None = field(default=None, metadata={"omit_default": True})
+    """Group of the run in Weights & Biases; a study gives all its runs the name of its folder."""
+    name: str | None = field(default=None, metadata={"omit_default": True})
+    """Name of the run in Weights & Biases and trackio; null is that of its folder, or in a study
+    that of its row."""
 
 
 class Mirror(Protocol):
@@ -109,7 +114,8 @@ class _Wandb:
         begin = partial(
             wandb.init,
             project=config.project,
-            name=folder.name,
+            group=config.group,
+            name=config.name or folder.name,
             id=_identity(folder),
             resume="allow",
             dir=folder,
@@ -182,7 +188,7 @@ class _Trackio:
         except ImportError:
             raise ConfigError("tracking.trackio: true needs it: pip install trackio") from None
         # It knows a run by its name, and folders of several runs have the same.
-        name = f"{folder.name} {_identity(folder)[:8]}"
+        name = f"{config.name or folder.name} {_identity(folder)[:8]}"
         with redirect_stdout(sys.stderr):
             self._run = trackio.init(
                 project=config.project,

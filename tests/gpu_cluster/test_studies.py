@@ -1,11 +1,13 @@
 """The README's studies on the simulated cluster, each in its smallest form."""
 
 import re
+import shlex
 
 import pytest
 
 from pvvae.workflows.study.outcomes import read_outcomes
 from tests.gpu_cluster.cluster import Site
+from tests.launchers.studies.test_networks import block, edit, write_example, written
 from tests.launchers.studies.waves import write_waves
 from tests.support.processes import ROOT
 
@@ -78,3 +80,25 @@ def test_a_study_finishes(start, name):
     outcomes = read_outcomes(cluster.home / "study")
     assert [bool(outcome.values) for outcome in outcomes] == [True] * cells, cluster.logs()
     assert (cluster.home / "study/index.html").is_file()
+
+
+def test_a_plugin_is_compared_with_ours_and_retrained_alone_after_an_edit(start):
+    cluster = start(Site(has_network=False))
+    write_waves(cluster.home / "DIR", count=12, side=32)
+    write_example(cluster.home)
+    (cluster.home / "smallest.yaml").write_text(NETWORKS)
+    words = shlex.split(block("studies.md", "Your network against ours", "bash"))
+    line = shlex.join(words).replace("size=small", "size=smallest.yaml").replace("cnn, ", "")
+    small = [word for word in SMALLEST if not word.startswith(("denoiser.", "latte."))]
+    small += [IMAGES, "num=2", "fvd_side=32", "latent=t4s16c4", "sweep=false", "folder=study"]
+    before = {}
+    for options, trained in (((), ["mine"] * 3 + ["vit"] * 3), (("--rerun",), ["mine"] * 3)):
+        print(cluster.type(line, *small, "--slurm", *options))
+        cluster.wait_for_all(times=40)
+        outcomes = read_outcomes(cluster.home / "study")
+        assert [bool(o.values and not o.stale) for o in outcomes] == [True] * 2, cluster.logs()
+        after = written(cluster.home / "study")
+        new = sorted(path.parent.name.partition("-")[0] for path in after.keys() - before.keys())
+        assert new == trained and before.items() < after.items()
+        before = after
+        edit(cluster.home / "unet.py", "nn.SiLU(), nn.Conv3d", "nn.SiLU(), nn.SiLU(), nn.Conv3d")

@@ -1,9 +1,12 @@
 """``pvvae study``: runs a study's file and writes its page."""
 
 import argparse
+import io
 import shlex
 import sys
-from contextlib import chdir, redirect_stdout, suppress
+import threading
+from collections.abc import Iterator
+from contextlib import chdir, contextmanager, redirect_stdout, suppress
 from pathlib import Path
 from typing import TYPE_CHECKING, TextIO
 
@@ -22,6 +25,8 @@ examples:
   pvvae study configs/studies/prediction.yaml videos=DIR size=mini     a rehearsal on a CPU
   pvvae study configs/studies/prediction.yaml videos=DIR size=small    the paper's claim on DIR
   pvvae study configs/studies/backbones.yaml videos=DIR size=small     CNN against Transformer
+  pvvae study configs/studies/backbones.yaml videos=DIR size=small "networks=[vit, mine.yaml]"
+  pvvae study configs/studies/data_size.yaml videos=DIR size=small "subsets=[8, 32, 128]"
   pvvae study configs/studies/scaling_law.yaml videos=DIR size=small   which size, how many steps
   pvvae study configs/studies/table4.yaml --dry-run          its cost and its runs
   pvvae study configs/studies/table4.yaml --at-once 2        runs it; run it again to continue
@@ -43,8 +48,8 @@ size=overfit is for pipelines alone. A factor can set latent too, as in {vae: {l
 
 A cell stays finished if its runs are deleted and its file in FOLDER/outcomes is kept.
 
-If you change a config afterwards, the outcomes that depend on it are stale. --rerun runs these
-cells again (--seeds and --only limit which ones), --accept keeps them, marked.
+If you change a config or a plugin afterwards, the outcomes that depend on it are stale. --rerun
+runs these cells again (--seeds and --only limit which ones), --accept keeps them, marked.
 """
 
 
@@ -95,7 +100,9 @@ def add(commands: "Commands") -> None:
         "--dry-run", action="store_true", help="print the cost and the runs; start nothing"
     )
     study.add_argument(
-        "--commands", action="store_true", help="a dry run that also lists every cell and command"
+        "--commands",
+        action="store_true",
+        help="a dry run that also lists every command; with --slurm, it prints a script instead",
     )
     study.add_argument(
         "--show-config",
@@ -190,9 +197,9 @@ def _working_folder(arguments: argparse.Namespace, folder: Path | None) -> Path 
 
 def _study(arguments: argparse.Namespace) -> int:
     from launchers.studies.request import read, taken
-    from launchers.studies.show import plan_lines
     from pvvae.config.overrides import write_override
     from pvvae.files import can_write
+    from pvvae.workflows.study.answerable import unseen_data
     from pvvae.workflows.study.answers.learning_rates import short_sweep_warnings
     from pvvae.workflows.study.spec.expansion import RUNS
 
@@ -203,23 +210,27 @@ def _study(arguments: argparse.Namespace) -> int:
     if arguments.show_config is not None:
         return _show_config(arguments)
     arguments.dry_run |= arguments.commands
-    asked = read(arguments.file, overrides, seeds=arguments.seeds, only=arguments.only)
+    with _showing_progress():
+        asked = read(arguments.file, overrides, seeds=arguments.seeds, only=arguments.only)
     if arguments.out is not None and not arguments.report:
         raise ConfigError("--out: is for --report; to run the study elsewhere, give folder=...")
     arguments.folder = out = arguments.out or asked.folder
     if arguments.out is not None:
         arguments.then = ()
     warnings: list[str] = []
+    is_script = arguments.slurm and arguments.commands
     if not arguments.report:
         flaw = asked.study.inconclusive.strip()
         flaws = [f"this study cannot tell: {flaw}"] if flaw else []
         if asked.problems and not arguments.dry_run:
             raise ConfigError("; ".join(asked.problems))
         warnings = [*flaws, *asked.problems, *asked.notes, *short_sweep_warnings(asked.study)]
-        warnings += _shortcomings(asked, pilot=arguments.pilot)
+        warnings += [
+            *_shortcomings(asked, pilot=arguments.pilot),
+            *unseen_data(asked.study, asked.whole.cells, asked.videos),
+        ]
         asked = _without_stored(asked, sys.stderr if arguments.slurm else sys.stdout)
-        if arguments.slurm or not arguments.dry_run:
-            # With --slurm, the output may be a script.
+        if is_script or not arguments.dry_run:
             _warn(warnings, sys.stderr if arguments.slurm else sys.stdout)
         if asked.study.variables and not arguments.dry_run:
             from launchers.studies.variables import reopen_preparations
@@ -230,18 +241,18 @@ def _study(arguments: argparse.Namespace) -> int:
             f"{asked.folder}: no run or outcome of this study is there, so there is nothing to "
             "report; check `folder`, or run the study without --report"
         )
+    if arguments.dry_run and not is_script:
+        return _dry_run(asked, arguments, warnings)
     if arguments.slurm:
         _examine(asked if arguments.dry_run else _fresh(asked, arguments), arguments)
+        if asked.is_measuring:
+            line = "these jobs only time the networks' steps; repeat the command once they end"
+            _warn([line], sys.stderr)
         return 0
-    if arguments.dry_run:
-        _examine(asked, arguments)
-    if arguments.dry_run or not arguments.report:
-        print("\n".join(plan_lines(asked, commands=arguments.commands)), flush=True)
-    if arguments.dry_run:
-        _warn(warnings, sys.stdout)  # last, since the plan may have hundreds of lines
-        again = asked.again.replace("{", "{{").replace("}", "}}")  # it is used as a template
-        arguments.made, arguments.then = "nothing was run", (again,)
-        return 0
+    if not arguments.report:
+        from launchers.studies.show import plan_lines, remaining
+
+        print(*plan_lines(asked, commands=False), remaining(asked), sep="\n", flush=True)
     if arguments.report and arguments.out is None and not can_write(out):
         raise ConfigError(f"{out}: cannot be written; name a folder for the page with --out")
     is_own = out.resolve() == asked.folder.resolve()
@@ -256,7 +267,59 @@ def _study(arguments: argparse.Namespace) -> int:
         return _report(asked, out=arguments.out)
     fresh = _fresh(asked, arguments)
     _examine(fresh, arguments)
-    return _run(fresh, asked, arguments)
+    status = _run(fresh, asked, arguments)
+    return _study(arguments) if asked.is_measuring and status == 0 else status
+
+
+def _dry_run(asked: "StudyRequest", arguments: argparse.Namespace, warnings: list[str]) -> int:
+    """Print the plan, the table of jobs and the warnings, and last the cost.
+
+    With ``--slurm``, these are the comments of a script whose one command submits the study.
+    """
+    from launchers.jobs.command import typed
+    from launchers.studies.show import plan_lines, remaining
+
+    with redirect_stdout(text := io.StringIO()):
+        with _showing_progress():
+            lines = list(plan_lines(asked, commands=arguments.commands, stages=arguments.no_check))
+        print(*lines, sep="\n")
+        cost = _examine(asked, arguments) or remaining(asked)
+        _warn(warnings, sys.stdout)
+    lines = text.getvalue().splitlines()
+    if arguments.slurm:
+        flags = ("rerun", "accept", "pilot", "no_check", "overwrite")
+        options = [f"--{flag.replace('_', '-')}" for flag in flags if getattr(arguments, flag)]
+        options += [f"--only={part}" for part in arguments.only or ()]
+        lines.append("This command submits the jobs. --commands prints its calls of sbatch.")
+        submit = typed(asked.asking(arguments.seeds or (), *options, "--slurm"))
+        lines, cost = [*(f"# {line}" for line in lines), submit], f"# {cost}"
+    print(*lines, cost, sep="\n")
+    again = asked.again.replace("{", "{{").replace("}", "}}")  # it is used as a template
+    arguments.made, arguments.then = "" if arguments.slurm else "nothing was run", (again,)
+    return 0
+
+
+@contextmanager
+def _showing_progress() -> Iterator[None]:
+    """At a terminal, count the seconds while a study is planned for the first time."""
+    ended = threading.Event()
+
+    def count() -> None:
+        seconds = 0
+        while not ended.wait(1.0):
+            seconds += 1
+            sys.stderr.write(f"\rPlanning the study, which is faster next time: {seconds} s\r")
+        sys.stderr.write("\x1b[K" * bool(seconds))
+
+    thread = threading.Thread(target=count, daemon=True)
+    if sys.stderr.isatty():
+        thread.start()
+    try:
+        yield
+    finally:
+        ended.set()
+        if thread.is_alive():
+            thread.join()
 
 
 def _show_config(arguments: argparse.Namespace) -> int:
@@ -287,7 +350,6 @@ def _without_stored(asked: "StudyRequest", file: TextIO) -> "StudyRequest":
     from launchers.closing import counted
     from pvvae.workflows.study.outcomes import OUTCOMES
     from pvvae.workflows.study.runs.gathering import stored_cells
-    from pvvae.workflows.study.spec.expansion import Expansion
 
     stored = stored_cells(asked.study, asked.whole.cells)
     cells = tuple(cell for cell in asked.expansion.cells if cell.name not in stored)
@@ -297,11 +359,14 @@ def _without_stored(asked: "StudyRequest", file: TextIO) -> "StudyRequest":
             f"again, delete its file in {asked.folder / OUTCOMES}",
             file=file,
         )
-    return replace(asked, expansion=Expansion(cells=cells))
+    return replace(asked, expansion=replace(asked.expansion, cells=cells))
 
 
-def _examine(asked: "StudyRequest", arguments: argparse.Namespace) -> None:
-    """Check the study's jobs; then submit them or get them ready, unless this is a dry run."""
+def _examine(asked: "StudyRequest", arguments: argparse.Namespace) -> str:
+    """Check the study's jobs; then submit them or get them ready, unless this is a dry run.
+
+    Returns a line on their GPU-hours, if they would get GPUs from Slurm.
+    """
     from launchers.pipelines.costs import cluster_estimate, place_of
     from launchers.pipelines.launch import examine, launch_on_slurm
     from launchers.studies.jobs import StudyGraph
@@ -309,12 +374,20 @@ def _examine(asked: "StudyRequest", arguments: argparse.Namespace) -> None:
     alone = 1 if asked.study.at_once > 1 and not arguments.dry_run else None
     processes = None if arguments.slurm else arguments.processes or alone
     graph = StudyGraph.of(asked, on_slurm=arguments.slurm, processes=processes)
-    jobs = (launch_on_slurm if arguments.slurm else examine)(graph, arguments)
-    place = place_of(graph, slurm=arguments.slurm, dry_run=True)
-    if arguments.dry_run and place.slurm and any(one.gpus for one in jobs):
-        print(f"# {cluster_estimate(jobs, place)}")
-    elif not (arguments.dry_run or arguments.slurm):
+    is_script = arguments.slurm and arguments.commands
+    if arguments.slurm:
+        jobs = launch_on_slurm(graph, arguments, as_script=is_script, waiting=_showing_progress)
+    else:
+        jobs = examine(graph, arguments, waiting=_showing_progress)
+    if not (arguments.dry_run or arguments.slurm):
         graph.get_ready()
+    place = place_of(graph, slurm=arguments.slurm, dry_run=True)
+    if not (arguments.dry_run and place.slurm and any(one.gpus for one in jobs)):
+        return ""
+    cost = cluster_estimate(jobs, place)
+    if is_script:
+        print(f"# {cost}")
+    return cost
 
 
 def _shortcomings(asked: "StudyRequest", *, pilot: bool) -> list[str]:
@@ -344,7 +417,6 @@ def _fresh(asked: "StudyRequest", arguments: argparse.Namespace) -> "StudyReques
     from dataclasses import replace
 
     from pvvae.workflows.study.runs.gathering import stale_cells
-    from pvvae.workflows.study.spec.expansion import Expansion
 
     stale = stale_cells(asked.study, asked.whole.cells)
     if not stale or arguments.rerun:
@@ -358,7 +430,7 @@ def _fresh(asked: "StudyRequest", arguments: argparse.Namespace) -> "StudyReques
             "stale"
         )
     cells = tuple(cell for cell in asked.expansion.cells if cell.name not in stale)
-    return replace(asked, expansion=Expansion(cells=cells))
+    return replace(asked, expansion=replace(asked.expansion, cells=cells))
 
 
 def _run(fresh: "StudyRequest", asked: "StudyRequest", arguments: argparse.Namespace) -> int:
@@ -369,7 +441,7 @@ def _run(fresh: "StudyRequest", asked: "StudyRequest", arguments: argparse.Names
     if asked.study.at_once > 1 and arguments.processes is None:
         processes = 1
     status = run_study(fresh, at_once=asked.study.at_once, processes=processes)
-    if status in (0, 1):
+    if status in (0, 1) and not asked.is_measuring:
         _report(asked, mark=True)
     return status
 

@@ -4,6 +4,7 @@ import functools
 import hashlib
 import json
 import os
+from collections.abc import Callable
 from contextlib import suppress
 from dataclasses import asdict, dataclass, replace
 from pathlib import Path
@@ -133,6 +134,18 @@ def training_cost(
     with suppress(ConfigError, OSError):  # a cache that cannot be written only costs time
         write_json(path, asdict(cost), shared=True)
     return cost
+
+
+def cached_count(name: str, count: Callable[[], float]) -> float:
+    """The result of ``count``, which is kept under ``name`` until the source files change."""
+    digest = hashlib.sha256(json.dumps([name, _source_state()]).encode())
+    path = default_cache() / "plans" / f"{digest.hexdigest()[:32]}.json"
+    with suppress(ConfigError, OSError, KeyError, TypeError, ValueError):  # absent or damaged
+        return float(read_object(path)["count"])
+    found = count()
+    with suppress(ConfigError, OSError):  # a cache that cannot be written only costs time
+        write_json(path, {"count": found}, shared=True)
+    return found
 
 
 def planned_step(config: Training, *, freeze_encoder: bool = False) -> float | None:

@@ -2,13 +2,19 @@
 
 import json
 from collections import Counter
-from collections.abc import Collection, Iterator
+from collections.abc import Collection, Iterator, Mapping, Sequence
+from contextlib import suppress
 from pathlib import Path
+from typing import Any
 
 from pvvae.config.codec import find_config, shipped_name
 from pvvae.config.reading import read_config_file
+from pvvae.data.shards.subset import parse_fraction
 from pvvae.errors import ConfigError
 from pvvae.workflows.study.scaling import power_law_analysis
+from pvvae.workflows.study.scaling.power_law import has_enough_sizes
+from pvvae.workflows.study.spec.entries import references
+from pvvae.workflows.study.spec.expansion import Trial
 from pvvae.workflows.study.spec.law_study import LawStudy
 from pvvae.workflows.study.spec.study import Study, read_study
 from pvvae.workflows.study.statistics import correlation
@@ -44,6 +50,48 @@ def shortcomings(study: Study, seeds: Collection[int]) -> list[str]:
     elif answer.kind == "correlation" and len(study.arms) * len(seeds) < correlation.FEWEST:
         found.append(f"answer: a correlation needs {correlation.FEWEST} runs; add cells or seeds")
     return found
+
+
+def unseen_data(study: Study, cells: Sequence[Trial], videos: int | None) -> list[str]:
+    """A warning if the runs of a scaling study are too short to see their subsets.
+
+    Args:
+        study: the study.
+        cells: its cells.
+        videos: the number of all training videos, if the study scales over them.
+    """
+    if videos is None or study.data is None:
+        return []
+    held, seen = [], []
+    for cell in cells:
+        plain = cell.runs[study.data].plain
+        if not (buckets := plain.get("data", {}).get("buckets")):
+            return []
+        drawn = plain["steps"] * plain["data"]["slots"] * max(one["batch"] for one in buckets)
+        subset = cell.runs.get(next(references(plain["data"]["train"]), ""))
+        held.append(_videos_in(subset.sets, videos) if subset else videos)
+        seen.append(min(held[-1], drawn))
+    if held == seen:
+        return []
+    fewest = min(drawn for whole, drawn in zip(held, seen, strict=True) if drawn < whole)
+    short = (
+        f"stage {study.data} draws only {fewest:,} clips in all its steps, but the largest subset "
+        f"has {max(held):,} videos"
+    )
+    if has_enough_sizes(seen):
+        return [f"{short}, so its runs count only the videos that they have seen; raise its steps"]
+    return [
+        f"{short}. That leaves too few different sizes for a law or a forecast; raise its steps, "
+        "or choose smaller subsets"
+    ]
+
+
+def _videos_in(sets: Mapping[str, Any], videos: int) -> int:
+    if isinstance(count := sets.get("count"), int):
+        return count
+    with suppress(ConfigError):  # the command refuses what is no fraction
+        return int(parse_fraction(str(sets.get("fraction", 1))) * videos)
+    return videos
 
 
 def is_released(path: Path) -> bool:

@@ -2,10 +2,10 @@
 
 import math
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from pvvae.workflows.evaluate.timing.rounds import in_words, is_crowded
-from pvvae.workflows.study.outcomes import Arm, Outcome, Point, arm_name
+from pvvae.workflows.study.outcomes import TRAINING_SECONDS, Arm, Outcome, Point, arm_name
 from pvvae.workflows.study.spec.entries import Measure, ValueReference
 from pvvae.workflows.study.spec.study import Study
 
@@ -152,6 +152,9 @@ def cells_of(study: Study, outcomes: Sequence[Outcome]) -> list[Condition]:
     """Group the outcomes by arm, in the study's order; seeds added later count as requested."""
     arms = study.arms
     known = [o for o in outcomes if not _is_foreign(arms, o)]
+    if all(TRAINING_SECONDS in outcome.costs for outcome in known if outcome.values):
+        # Outcomes of earlier releases have only the time of whole runs, which must not be mixed in.
+        known = [_timed_by_training(outcome) for outcome in known]
     seeds = tuple(sorted({*study.seeds, *(outcome.seed for outcome in known)}))
     return [
         Condition(
@@ -161,6 +164,13 @@ def cells_of(study: Study, outcomes: Sequence[Outcome]) -> list[Condition]:
         )
         for arm in arms
     ]
+
+
+def _timed_by_training(outcome: Outcome) -> Outcome:
+    costs = dict(outcome.costs)
+    if TRAINING_SECONDS in costs:
+        costs["seconds"] = costs.pop(TRAINING_SECONDS)
+    return replace(outcome, costs=costs)
 
 
 def standing(cells: Sequence[Condition]) -> str:

@@ -59,6 +59,8 @@ def is_any_complete(folder: Path) -> bool:
 OUTCOMES = "outcomes"
 """The subfolder of a study that holds its outcome files."""
 
+TRAINING_SECONDS = "training_seconds"
+
 Arm = Mapping[str, str]
 """Factor name to the label of its value, in the study's order of factors."""
 Point = tuple[float, float]
@@ -110,7 +112,8 @@ class Outcome:
     data: Mapping[str, float] = field(default_factory=dict)
     """The amount of training, such as ``unique_samples``, ``epochs`` and ``steps``."""
     costs: Mapping[str, float] = field(default_factory=dict)
-    """parameters, flops, seconds, memory (bytes), where known."""
+    """parameters, flops, seconds, memory (bytes), where known. ``training_seconds`` are those
+    without start-up, validation and the stages that do not train."""
     curves: Mapping[str, tuple[Point, ...]] = field(default_factory=dict)
     """Values during training, by measure, where a stage measured them."""
     hours: Mapping[str, tuple[Point, ...]] = field(default_factory=dict)
@@ -132,6 +135,8 @@ class Outcome:
     """The config hash, by stage, of each run reused from a pipeline; its folder name lacks it."""
     labels: Mapping[str, Mapping[str, str]] = field(default_factory=dict)
     """By measure of a metric plugin: the ``label``, ``unit`` and ``better`` that its run stored."""
+    latent: str = ""
+    """The latents of its VAE, such as ``t4s16c64``, in a study whose rows differ in the network."""
     machine: str = ""
     """Where it ran, as "2 CPU cores, x86_64" or "8 x NVIDIA H800"."""
     failed: str = ""
@@ -171,7 +176,7 @@ def write_outcome(folder: Path, outcome: Outcome) -> Path:
 
 def plain_outcome(outcome: Outcome) -> dict[str, Any]:
     """Convert an outcome to JSON data. Keys that later releases added are omitted if empty."""
-    later = ("times", "hours", "flops", "sweeps", "addresses", "labels")
+    later = ("times", "hours", "flops", "sweeps", "addresses", "labels", "latent")
     return {key: value for key, value in asdict(outcome).items() if value or key not in later}
 
 

@@ -1,7 +1,18 @@
-"""A user's plugin becomes one more row of the benchmark."""
+"""A user's plugin becomes one more row of a study, which follows the plugin's edits."""
+
+import re
+from pathlib import Path
+
+import pytest
 
 from arch import registry
+from launchers import cli
 from launchers.studies.request import read
+from launchers.studies.resolver import Resolver
+from pvvae.run.folder import read_metrics
+from pvvae.workflows.study.cells import cells_of
+from pvvae.workflows.study.outcomes import read_outcomes
+from tests.launchers.studies.in_process import run_in_this_process
 from tests.support.tiny import CONFIGS
 
 FILE = CONFIGS / "studies/real_video.yaml"
@@ -43,3 +54,38 @@ def test_three_lines_add_a_row_and_leave_the_other_runs_as_they_are(tmp_path, mo
     assert after.command(added[0]).sets["plugins"] == [str(tmp_path / "mine.py")]
     first = [cell.name for cell in after.expansion.cells[:3]]
     assert first == ["Reconstruction, seed 0", "Reconstruction, seed 1", "PV-VAE, seed 0"]
+
+
+@pytest.mark.usefixtures("group")
+def test_a_study_of_an_earlier_release_keeps_its_runs_until_its_plugin_is_edited(
+    ask, plain, path, tmp_path, monkeypatch, capsys
+):
+    registry.discover()
+    monkeypatch.setattr(registry, "_members", {k: dict(v) for k, v in registry._members.items()})
+    run_in_this_process(monkeypatch)
+    (plugin := tmp_path / "mine.py").write_text(PLUGIN)
+    plain["factors"]["objective"]["+ predictive"] = {
+        "vae": {"objective.masking": {"name": "benchmark_row"}}
+    }
+    plain |= {"plugins": [str(plugin)], "seeds": [0], "claims": []}
+    folder, words = Path(plain["folder"]), ["study", str(path), "--no-check"]
+    with monkeypatch.context() as former:  # hashes left the code out
+        former.setattr(Resolver, "code", lambda *_: [])
+        begun = ask().whole.tasks
+        assert cli.main(words) == 0
+    for file in (*folder.glob("outcomes/*.json"), *folder.glob("runs/*/*/provenance.json")):
+        file.write_text(re.sub(r'(?<="pvvae_version": ")[^"]+', "0.8.0", file.read_text()))
+    assert ask().whole.tasks.keys() == begun.keys()
+
+    plugin.write_text(PLUGIN + "\nEDITED = True\n")
+    assert cli.main(words) == 2 and "mine.py has changed" in capsys.readouterr().err
+    (folder / "journal.jsonl").unlink()  # the times of whole runs are unknown, as after a kill
+    assert cli.main([*words, "--rerun"]) == 0
+    asked = ask()
+    assert [task.stage for key, task in asked.whole.tasks.items() if key not in begun] == ["vae"]
+    for row in cells_of(asked.study, read_outcomes(folder)):
+        (outcome,) = row.sound
+        logs = [read_metrics(Path(run), "train") for run in outcome.runs.values()]
+        every = logs[0][0]["step"]
+        seconds = sum(every * line["times"]["seconds_per_step"] for log in logs for line in log)
+        assert row.costs("seconds") == {0: pytest.approx(seconds)}

@@ -21,7 +21,7 @@ def test_each_run_is_scaled_from_the_finished_ones_nearest_in_size(ask, plain):
         told = {"address": task.address, "stage": "vae", "run": str(task.folder), "machine": ""}
         asked.journal.add(Attempt(**told, seconds=60.0 * minutes))
 
-    assert "how long is known once" in estimate(asked, [tasks[200]], at_once=1)
+    assert "is estimated once" in estimate(asked, [tasks[200]], at_once=1)
     finish(10, minutes=2)
     assert "about 40 min" in estimate(asked, [tasks[200]], at_once=1)
     finish(100, minutes=11)

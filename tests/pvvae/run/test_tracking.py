@@ -207,3 +207,12 @@ def test_trackio_that_is_not_installed_is_one_line(tmp_path, monkeypatch):
     monkeypatch.setitem(sys.modules, "trackio", None)
     with pytest.raises(ConfigError, match="pip install trackio"):
         Tracker(TrackingConfig(trackio=True), folder=tmp_path, settings={})
+
+
+def test_a_run_has_the_group_and_the_name_that_it_is_given(tmp_path):
+    config = TrackingConfig(wandb="offline", group="study", name="CNN, seed 0")
+    Tracker(config, folder=tmp_path, settings={}).close()
+    wandb.teardown()
+    (path,) = (tmp_path / "wandb").glob("offline-run-*/run-*.wandb")
+    run = next(record.run for record in records(path) if record.HasField("run"))
+    assert (run.run_group, run.display_name) == ("study", "CNN, seed 0")

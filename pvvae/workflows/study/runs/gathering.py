@@ -12,9 +12,10 @@ from pvvae.config.reading import expected_form, read_object
 from pvvae.errors import ConfigError
 from pvvae.metrics.score_catalog import PLUGIN_PREFIX, plugin_labels
 from pvvae.run.data_seen import index_digest, value_at
-from pvvae.run.folder import device_hours, read_metrics
+from pvvae.run.folder import device_hours, read_metrics, training_seconds
 from pvvae.workflows.study.outcomes import (
     OUTCOMES,
+    TRAINING_SECONDS,
     Outcome,
     Point,
     file_name,
@@ -23,6 +24,7 @@ from pvvae.workflows.study.outcomes import (
     write_outcome,
 )
 from pvvae.workflows.study.runs.journal import Journal
+from pvvae.workflows.study.runs.network_facts import row_facts
 from pvvae.workflows.study.runs.rate_choice import DIVERGED, stored_choice
 from pvvae.workflows.study.runs.staleness import why_another, why_stale
 from pvvae.workflows.study.spec.entries import (
@@ -172,8 +174,13 @@ def _found(study: Study, cell: Trial, journal: Journal, flops: Flops | None) -> 
     seconds = [journal.seconds(task.address) for task in cell.runs.values()]
     if all(seconds):
         costs["seconds"] = sum(seconds)
+    trained = [task for task in cell.runs.values() if "optimizer" in task.plain]
+    if total := sum(max(training_seconds(task.folder).values()) for task in trained):
+        costs[TRAINING_SECONDS] = total
+    if (network := row_facts(study, cell)) is not None:
+        costs.setdefault("parameters", float(network.parameters))
     budgeted = {stage: task for stage, task in cell.runs.items() if study.has_budget(stage)}
-    wanted = study.answer.kind == "pareto" or study.answer.x == "flops"
+    wanted = study.answer.kind == "pareto" or study.answer.x == "flops" or network is not None
     if (wanted or budgeted) and flops is not None and (spent := flops(cell)) is not None:
         costs["flops"] = spent
     return Outcome(
@@ -212,6 +219,7 @@ def _found(study: Study, cell: Trial, journal: Journal, flops: Flops | None) -> 
             if not task.folder.name.endswith(task.address[:DIGITS])
         },
         runs=_runs(cell),
+        latent=network.latent if network else "",
         machine=journal.machine([task.address for task in cell.runs.values()]),
     )
 

@@ -8,7 +8,7 @@ several machines append to the file under a lock, if the file system supports lo
 import fcntl
 import json
 import os
-from collections.abc import Collection, Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import asdict, dataclass
 from pathlib import Path
@@ -20,6 +20,8 @@ from pvvae.files import raise_if_unwritable
 JOURNAL = "journal.jsonl"
 BEGAN = "began"
 """The key that marks the start of an attempt in the journal; its value is the run's address."""
+PLANNED = "planned"
+"""The key of a line that lists the folders of all runs, relative to the study's folder."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -54,12 +56,22 @@ class Journal:
         self._attempts: dict[str, list[Attempt]] = {}
         self._open: set[str] = set()  # addresses whose last attempt has not ended
         self._cut: set[str] = set()  # those of which an earlier one never did
+        self.planned: list[Path] = []
+        """The folders of the runs that the study's latest command has planned."""
         for line in _lines(self._path):
             self._read(line)
         for other, addresses in (shared or {}).items():
             for line in _lines(other / JOURNAL):
                 if line.get(BEGAN, line.get("address")) in addresses:
                     self._read(line)
+
+    def plan(self, runs: Iterable[Path]) -> None:
+        """Record the runs of the whole study, unless they are those that are already known."""
+        folder = self._path.parent
+        names = sorted({os.path.relpath(run, folder) for run in runs})
+        if (planned := [folder / name for name in names]) != self.planned:
+            self.planned = planned
+            self._write({PLANNED: names})
 
     def begin(self, address: str) -> None:
         """Record the start of an attempt at a run, in memory and on disk."""
@@ -121,6 +133,8 @@ class Journal:
         return {stage: sum(seconds) / len(seconds) for stage, seconds in done.items()}
 
     def _read(self, line: dict[str, Any]) -> None:
+        if isinstance(line.get(PLANNED), list):
+            self.planned = [self._path.parent / str(name) for name in line[PLANNED]]
         if BEGAN in line:
             self._begin(line[BEGAN])
             return

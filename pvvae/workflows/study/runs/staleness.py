@@ -10,7 +10,7 @@ from pvvae import config as codec
 from pvvae.config.codec import restricted
 from pvvae.run.declarations import read_provenance
 from pvvae.run.folder import is_run, read_config
-from pvvae.run.inputs import CAPTIONS, in_words
+from pvvae.run.inputs import CAPTIONS, changed_inputs, in_words
 from pvvae.run.outdated import changes_under
 from pvvae.run.resume import MIGRATED, bound, migrate
 from pvvae.workflows.study.outcomes import Outcome
@@ -112,6 +112,8 @@ def _difference(run: Path, task: Task) -> str:
     if task.sweep is not None and "optimizer" in then:
         now = codec.apply_values(now, {RATE: then["optimizer"].get("lr")})
     lines = codec.differences(_masked(restricted(then, now)), _masked(now))
+    if not lines and (edits := [one for one in changed_inputs(run) if one.input.holds == "code"]):
+        return in_words(edits)
     if not lines:
         return "builds on other runs" + (", or has another sweep" if task.sweep else "")
     path, _, values = lines[0].partition(": ")

@@ -1,8 +1,9 @@
 """Expanding a study into its runs; runs with equal configs are shared.
 
-A run's address is a digest of its stage's resolved config, its seed, and the addresses of the runs
-that it builds on. It leaves out what changes no result: where runs are stored, and options that
-only affect how a result is computed, unless a factor sets them.
+A run's address is a digest of its stage's resolved config, its seed, the code of the plugins that
+it uses, and the addresses of the runs that it builds on. It leaves out what changes no result:
+where runs are stored, and options that only affect how a result is computed, unless a factor sets
+them.
 """
 
 import dataclasses
@@ -16,8 +17,11 @@ from pathlib import Path
 from typing import Any
 
 from pvvae.config.codec import defaults_of
+from pvvae.config.layers import Rules, applies
 from pvvae.config.reading import read_object
 from pvvae.errors import ConfigError
+from pvvae.run.folder import is_run
+from pvvae.run.inputs import changed_inputs
 from pvvae.run.resume import FREE_KEYS, FREE_WITHIN, bound
 from pvvae.workflows.study.outcomes import Arm, arm_name, is_any_complete, plain_name
 from pvvae.workflows.study.spec import variations
@@ -98,6 +102,8 @@ Resolve = Callable[[str, Sets], Mapping[str, Any]]
 """A function from a stage and its overrides to its full config; ``$NAME`` stays unresolved."""
 SetsOf = Callable[[Arm, str], Sets]
 """A function that gives a cell's config overrides for a stage."""
+CodeOf = Callable[[str, Sets], Sequence[str]]
+"""A function from a stage and its overrides to the digests of the plugins that its run uses."""
 FindRun = Callable[[Mapping[str, Any]], Path | None]
 """The folder of a finished run of a config, with its seed and inputs, that was made elsewhere."""
 ASSUMED = "assumed"
@@ -171,11 +177,14 @@ class Expansion:
 
     cells: tuple[Trial, ...]
     """Ordered by seed, so that all cells get one seed first; a benchmark is ordered by arm."""
+    others: tuple[Task, ...] = ()
+    """Runs that belong to no cell, each after those that it builds on."""
 
     @property
     def tasks(self) -> dict[str, Task]:
         """All runs by address: the first cell's first, so that cells are finished one by one."""
-        return {task.address: task for cell in self.cells for task in cell.tasks}
+        tasks = (*self.others, *(task for cell in self.cells for task in cell.tasks))
+        return {task.address: task for task in tasks}
 
 
 def expand(
@@ -185,6 +194,7 @@ def expand(
     *,
     sets_of: SetsOf | None = None,
     find_run: FindRun = lambda plain: None,
+    code_of: CodeOf = lambda stage, sets: (),
 ) -> Expansion:
     """All cells with all seeds, and their runs; ``sets_of`` replaces ``study.sets``.
 
@@ -192,7 +202,7 @@ def expand(
         ConfigError: for a config that its stage refuses, or stages that wait for one another.
     """
     check_size(study, len(seeds))
-    expander = _Expander(study, resolve, sets_of or study.sets, find_run)
+    expander = _Expander(study, resolve, sets_of or study.sets, find_run, code_of)
     cells = tuple(expander.cell(arm, seed) for seed in seeds for arm in study.arms)
     _check_different(cells[: len(study.arms)])
     if study.answer.kind == "benchmark":
@@ -215,8 +225,11 @@ def _check_different(cells: Sequence[Trial]) -> None:
 
 
 class _Expander:
-    def __init__(self, study: Study, resolve: Resolve, sets_of: SetsOf, find: FindRun) -> None:
+    def __init__(
+        self, study: Study, resolve: Resolve, sets_of: SetsOf, find: FindRun, code_of: CodeOf
+    ) -> None:
         self._study, self._resolve, self._sets_of, self._find = study, resolve, sets_of, find
+        self._code_of = code_of
         self._sweeps: dict[tuple[str, ...], tuple[Sweep, tuple[Task, ...]]] = {}
         self._plain: dict[object, tuple[Mapping[str, Any], str]] = {}
         self._tasks: dict[str, Task] = {}
@@ -354,7 +367,8 @@ class _Expander:
         drawn = seed if self._study.stages[stage].seeded else None
         needs = {name: task.address for name, task in needed.items()}
         swept = sweep[0] and variations.identity(sweep[0].addresses, prediction=sweep[0].prediction)
-        address = _digest([stage, text, drawn, needs, *(swept or ())])
+        content = [stage, text, drawn, needs, *(swept or ())]
+        address = _digest([*content, *self._code(stage, sets, _digest(content))])
         if address not in self._tasks:
             labels = {f: v for a in needs.values() for f, v in self._labels[a].items()} | own
             # This arm's values: a run that it builds on may bear another arm's.
@@ -376,6 +390,16 @@ class _Expander:
                 before=sweep[1],
             )
         return self._tasks[address]
+
+    def _code(self, stage: str, sets: Sets, address: str) -> Sequence[str]:
+        """The digests of code that enter a run's address, which is ``address`` without them."""
+        code = self._code_of(stage, sets)
+        if not (code or self._study.plugins) or applies(Rules.V0_9):
+            return code
+        # Earlier releases left code out, and their runs stay valid until it is edited.
+        if (run := self._there.get(address[:DIGITS])) is None or not is_run(run):
+            return ()
+        return sorted(one.now.digest for one in changed_inputs(run) if one.input.holds == "code")
 
     def _resolved(
         self, stage: str, arm: Arm, own: Mapping[str, str], sets: Sets

@@ -1,0 +1,268 @@
+"""Comparing networks with `networks=`, `equal=` and `sweep=`, and editing one of them."""
+
+import csv
+import json
+import re
+import shlex
+from pathlib import Path
+
+import pytest
+
+from arch import registry
+from launchers import cli
+from launchers.studies.request import read
+from launchers.studies.resolver import CellSets
+from launchers.studies.show import plan_lines
+from pvvae.errors import ConfigError
+from pvvae.run.folder import read_metrics
+from pvvae.workflows.study.outcomes import read_outcomes
+from pvvae.workflows.study.runs.network_facts import row_facts
+from tests.launchers.studies.shipped import cells
+from tests.launchers.studies.waves import write_waves
+from tests.support.processes import ROOT, run_python
+from tests.support.tiny import CONFIGS
+
+STUDY = CONFIGS / "studies/backbones.yaml"
+BALLS = ("videos=toy:balls", "size=mini", "sweep=false")
+SUBCLASS = """
+from dataclasses import dataclass
+from arch.interface import BackboneConfig
+from arch.registry import register
+from arch.vit import ViTConfig
+
+@register(BackboneConfig, "deeper")
+@dataclass(frozen=True, kw_only=True)
+class Deeper(ViTConfig):
+    extra: int = 1
+"""
+
+
+def block(page, heading, language):
+    """The first block of code under a heading of the manual."""
+    text = (ROOT / "docs" / page).read_text().partition(f"## {heading}\n")[2]
+    return re.search(rf"```{language}\n(.*?)```", text, re.S)[1]
+
+
+def write_example(folder):
+    (folder / "unet.py").write_text(block("api.md", "Add a network", "python"))
+    (folder / "mine.yaml").write_text(block("studies.md", "Your network against ours", "yaml"))
+
+
+def edit(path, old, new):
+    assert old in (text := Path(path).read_text())
+    Path(path).write_text(text.replace(old, new))
+
+
+@pytest.fixture(autouse=True)
+def _folder(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setattr(registry, "_members", {k: dict(v) for k, v in registry._members.items()})
+    write_example(tmp_path)
+
+
+@pytest.fixture
+def uncounted(monkeypatch):
+    monkeypatch.setattr(CellSets, "_flops", lambda *_: 1e12)
+
+
+def ask(*words, file=STUDY):
+    return read(file, [*BALLS, *words], seeds=[0], only=None)
+
+
+def addresses(asked):
+    return {n: {s: t.address for s, t in cell.runs.items()} for n, cell in cells(asked).items()}
+
+
+def networks(asked):
+    return {name: cell.runs["vae"].plain["backbone"] for name, cell in cells(asked).items()}
+
+
+def test_the_rows_are_exactly_those_named_and_the_first_is_the_baseline(uncounted):
+    asked = ask("networks=[vit_plus, mine.yaml, cnn]")
+    assert [one["name"] for one in networks(asked).values()] == ["vit_plus", "unet", "cnn"]
+    assert asked.study.arm({}) == {"backbone": "vit_plus"}
+    assert {claim.arm["backbone"] for claim in asked.study.comparisons} == {"mine", "cnn"}
+    assert "latte" not in cells(asked)["mine"].runs
+    with_latte = ask("networks=[vit_plus, mine.yaml, cnn]", "include=latte")
+    assert addresses(with_latte)["mine"].items() > addresses(asked)["mine"].items()
+    assert "latent_channels" not in cells(with_latte)["mine"].runs["latte"].plain["denoiser"]
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        "backbone: {name: vit, attention: block_causal}",
+        "extends: configs/vit/backbone.yaml\nbackbone: {attention: block_causal}",
+    ],
+)
+def test_a_file_may_change_only_some_keys_of_ours(text, uncounted):
+    Path("causal.yaml").write_text(text)
+    found = networks(ask("networks=[vit, causal.yaml]"))
+    assert found["causal"] == found["vit"] | {"attention": "block_causal"}
+
+
+def test_a_class_that_extends_ours_is_scaled_as_ours_is(uncounted):
+    Path("deeper.py").write_text(SUBCLASS)
+    Path("two.yaml").write_text(
+        "plugins: [deeper.py]\nbackbone: {name: deeper, extra: 2}\nsteps: 3"
+    )
+    asked = ask("networks=[vit, two.yaml, deeper]")
+    found = networks(asked)
+    assert found["deeper"] == found["vit"] | {"name": "deeper", "extra": 1}
+    assert found["two"] == found["deeper"] | {"extra": 2}
+    assert "networks: only the network of two.yaml is used, and not steps" in asked.notes
+
+
+def test_a_network_that_is_added_changes_neither_the_folder_nor_the_other_runs(uncounted):
+    Path("narrow.yaml").write_text("backbone: {name: cnn, head_dim: 16}")
+    before, after = (ask(f"networks=[cnn, narrow.yaml{more}]") for more in ("", ", vit, mine.yaml"))
+    assert before.folder == after.folder == Path("runs/studies/backbones/mini_balls_equal_flops")
+    assert addresses(before).items() < addresses(after).items()
+
+
+@pytest.mark.parametrize("plugins", ["[]", "[unet.py]"])
+def test_an_edit_of_a_plugin_changes_only_the_runs_that_use_it(plugins, uncounted):
+    words = "networks=[vit, mine.yaml]", "include=latte", f"plugins={plugins}"
+    before = addresses(ask(*words))
+    edit("unet.py", "nn.SiLU()", "nn.GELU()")
+    asked = ask(*words)
+    after = addresses(asked)
+    assert after["vit"] == before["vit"]
+    assert [stage for stage in after["mine"] if after["mine"][stage] == before["mine"][stage]] == [
+        "prepared"
+    ]
+    assert cells(asked)["vit"].runs["rebuilt"].plain["plugins"] == []
+
+
+def test_equal_steps_also_equal_the_batches():
+    runs = [cell.runs["vae"].plain for cell in cells(ask("equal=steps")).values()]
+    assert [run["backbone"]["name"] for run in runs] == ["cnn", "vit"]
+    assert [(run["steps"], run["data"]["buckets"][0]["batch"]) for run in runs] == [(1500, 16)] * 2
+
+
+def test_equal_parameters_scale_each_network_that_has_a_width(uncounted):
+    Path("fixed.py").write_text(
+        Path("unet.py").read_text().replace("width", "size").replace('"unet"', '"fixed"')
+    )
+    Path("fixed.yaml").write_text(
+        "plugins: [fixed.py]\nbackbone: {name: fixed, latent_channels: 8, size: 32}"
+    )
+    asked = ask("networks=[vit, cnn, mine.yaml, fixed.yaml]", "equal=parameters", "latent=t4s16c8")
+    counts = {n: row_facts(asked.study, cell).parameters for n, cell in cells(asked).items()}
+    assert counts["cnn"] == pytest.approx(counts["vit"], rel=0.1)
+    assert counts["mine"] == pytest.approx(counts["vit"], rel=0.02)
+    (note,) = asked.notes
+    assert note.startswith("'fixed' has 0.098 times the parameters") and note in asked.study.note
+    assert "(-90.2%)" in "\n".join(plan_lines(asked, commands=False))
+    for cell in cells(asked).values():
+        assert cell.runs["images"].plain["backbone"] == cell.runs["vae"].plain["backbone"]
+
+
+def test_rows_that_compress_differently_get_a_warning_with_its_remedy(uncounted):
+    asked = ask("networks=[cnn, vit]")
+    (note,) = asked.notes
+    assert "96-fold (t4s8c8) in 'cnn'; 384-fold (t4s16c8) in 'vit'" in note
+    assert note in asked.study.note
+    assert ask("networks=[cnn, vit]", re.search(r"latent=\w+", note)[0]).notes == ()
+
+
+@pytest.mark.parametrize(
+    ("words", "line"),
+    [
+        ("networks=[vit,unknown]", "'unknown' is neither a file nor a registered network"),
+        ("networks=[vit,vit]", "two rows would be called vit"),
+        ("networks=[]", "the list is empty"),
+        ("networks=[unet.py]", r"is a plugin; name a YAML file with `plugins: \[unet.py\]`"),
+        ("networks=[nameless.yaml]", "nameless.yaml names no network"),
+        ("networks=[vit] include=rae", "add rae to that list"),
+        ("equal=memory", "must be one of flops, parameters, time, steps"),
+        ("sweep=3", "must be true or false"),
+    ],
+)
+def test_a_mistake_gets_one_line(words, line):
+    Path("nameless.yaml").write_text("backbone: {attention: block_causal}")
+    with pytest.raises(ConfigError, match=line):
+        ask(*words.split())
+
+
+# --- Real runs
+
+SHORT = (
+    *("size=tiny", "seeds=[0]", "--pilot", "height=32", "width=32", "num=2", "held_out.clips=2"),
+    *("held_out.height=32", "held_out.width=32", "objective.weight_lpips=0", "steps=4"),
+    "images.data.buckets=[{frames: 1, height: 32, width: 32, batch: 2}]",
+    "vae.data.buckets=[{frames: 17, height: 32, width: 32, batch: 1}]",
+    *("optimizer.warmup=1", "loop.log_every=1", "discriminator=null", "fvd_side=32"),
+    *("artefact_clips=0", "objective.weight_gan=0", "loop.on_collapse=ignore"),
+)
+IN_ONE_PROCESS = """
+import sys, pytest
+from launchers import cli
+from pvvae.engine import start
+from tests.launchers.studies.in_process import run_in_this_process
+from tests.pvvae.metrics.small_i3d import small_i3d
+run_in_this_process(pytest.MonkeyPatch())
+start()
+with small_i3d():
+    sys.exit(cli.main(sys.argv[1:]))
+"""
+
+
+def study(*words, status=0):
+    """Run the command in a new process, which imports the plugin as it is now."""
+    words = ["-c", IN_ONE_PROCESS, *map(str, words)]
+    ended = run_python(words, folder=Path.cwd(), env={"OMP_NUM_THREADS": "1"})
+    assert ended.returncode == status, ended.stdout + ended.stderr
+    return ended.stdout + ended.stderr
+
+
+def written(folder):
+    return {path: path.stat().st_mtime_ns for path in folder.glob("runs/*/*/metrics.jsonl")}
+
+
+@pytest.mark.matrix
+def test_the_recipe_of_the_manual_retrains_only_the_edited_network(capsys):
+    write_waves("DIR", count=12, side=32)
+    _, *words = shlex.split(block("studies.md", "Your network against ours", "bash"))
+    words += ["sweep=false", *SHORT]
+    folder = Path("runs/studies/backbones/tiny_equal_flops")
+    study(*words)
+    before, outcomes = written(folder), {o.arm["backbone"]: o for o in read_outcomes(folder)}
+    flops = [outcome.costs["flops"] for outcome in outcomes.values()]
+    assert list(outcomes) == ["cnn", "mine", "vit"] and max(flops) < 1.3 * min(flops)
+    with (folder / "runs.csv").open(encoding="utf-8-sig") as file:
+        row = next(row for row in csv.DictReader(file) if row["backbone"] == "mine")
+    assert row["latent"] == "t4s16c16" and float(row["parameters"]) == 198_243
+    assert float(row["flops"]) > 0 and float(row["steps"]) == outcomes["mine"].data["steps"]
+
+    edit("unet.py", "config.width, config", "2 * config.width, config")
+    assert "the code of unet.py has changed" in study(*words, status=2)
+    study(*words, "--rerun")
+    after = written(folder)
+    assert before.items() < after.items()
+    assert [path.parent.name[:5] for path in after.keys() - before.keys()] == ["mine-"] * 3
+    now = {outcome.arm["backbone"]: outcome for outcome in read_outcomes(folder)}
+    assert (now["cnn"], now["vit"]) == (outcomes["cnn"], outcomes["vit"])
+    assert now["mine"].data["steps"] == pytest.approx(outcomes["mine"].data["steps"] / 2, rel=0.2)
+    assert cli.main(["status", str(folder)]) == 0
+    assert f"{folder}: 10 of 10 runs have finished" in capsys.readouterr().out
+
+
+@pytest.mark.matrix
+def test_equal_time_measures_each_step_once_and_keeps_the_budget():
+    write_waves("DIR", count=12, side=32)
+    words = ["study", STUDY, "videos=DIR", "networks=[vit, mine.yaml]", "equal=time", "sweep=false"]
+    study(*words, *SHORT)
+    folder = Path("runs/studies/backbones/tiny_equal_time")
+    pace = {}
+    for run in folder.glob("runs/vae_timing/*"):
+        lines = read_metrics(run, "train")[1:]
+        seconds = sum(line["times"]["seconds_per_step"] for line in lines)
+        pace[run.name.partition("-")[0]] = seconds / len(lines)
+    steps = {o.arm["backbone"]: o.data["steps"] for o in read_outcomes(folder)}
+    assert steps == {"vit": 4, "mine": max(1, round(4 * pace["vit"] / pace["mine"]))}
+    counts = json.loads((folder / "budgets.json").read_text())
+    assert sum(name.startswith("seconds:") for name in counts) == 4
+    for run in folder.glob("runs/*_timing/*"):
+        (run / "finished.json").unlink()
+    assert "nothing left to run" in study(*words, *SHORT)
