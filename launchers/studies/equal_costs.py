@@ -44,7 +44,7 @@ def near_parameters(network: Mapping[str, Any], parameters: int) -> dict[str, An
             return facts.parameters
         return 0 if (width_of({**network, **keys}) or 0) < width else math.inf
 
-    above = bisect.bisect_left(options, parameters, key=count)
+    above = bisect.bisect_left(options, float(parameters), key=count)
     nearest = [{}, *options[max(above - 1, 0) : above + 1]]
     return min(nearest, key=lambda keys: abs(math.log(max(count(keys), 1) / parameters)))
 

@@ -545,5 +545,6 @@ def decode_study(
         raise ConfigError(f"{path}: not a study: it has no factors; see configs/studies")
     with prefixed(str(path)):
         # null is absent: a study can give up what the one that it extends has.
-        declared = codec.decode(_Unchecked, {k: v for k, v in data.items() if v is not None})
+        stated = {key: value for key, value in data.items() if value is not None}
+        declared: DeclaredStudy = codec.decode(_Unchecked, stated)
         return Study(**vars(adapt(declared)))
