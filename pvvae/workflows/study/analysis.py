@@ -30,8 +30,9 @@ from pvvae.workflows.study.answers.doubts import (
     withheld_measures,
 )
 from pvvae.workflows.study.answers.learning_rates import Swept, shared_rate_sentences, sweeps_of
-from pvvae.workflows.study.cells import Condition, cells_of, foreign, standing
-from pvvae.workflows.study.outcomes import Arm, Outcome, arm_name
+from pvvae.workflows.study.answers.wording import named, with_space
+from pvvae.workflows.study.cells import Condition, cells_of, foreign, listed, standing
+from pvvae.workflows.study.outcomes import Arm, Outcome, arm_name, loss_format
 from pvvae.workflows.study.scaling.curves import ScalingAnswer, answer_scaling
 from pvvae.workflows.study.spec.entries import (
     HELD_OUT,
@@ -44,8 +45,8 @@ from pvvae.workflows.study.spec.study import Study
 
 COLOURS = 240
 """Number of colours that the report's plots can refer to."""
-SUMMARY_LINES = 5
-"""The most lines in a summary. Ours: with one plot, they fit the first screen."""
+SUMMARY_LINES = 3
+"""The most sentences in a study's answer. Ours: with a figure, they fit the first screen."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -77,20 +78,48 @@ class Analysis:
 
     @property
     def sentences(self) -> list[str]:
-        """The sentences that state the study's findings, in the order shown."""
-        drawn = [
-            *(compared.sentence for compared in self.compared),
-            *([self.related.sentence] if self.related else []),
-        ]
+        """The sentences that state the study's findings, the most important first."""
+        answer = self.study.answer
+        if self.doubts:
+            return list(self.doubts)
         labels = {measure.name: measure.label for measure in self.study.columns}
-        return list(self.doubts) or [
-            *(claim.sentence for claim in self.claims),
-            *(f"No verdict on {labels[name]}: {why}." for name, why in self.withheld.items()),
+        withheld = {
+            name: f"There is no verdict on the {labels[name]}, since "
+            f"{why.replace(f'the {labels[name]} is', 'it is', 1)}."
+            for name, why in self.withheld.items()
+        }
+        claims = sorted(self.claims, key=lambda one: one.claim.expected is not None)
+        verdicts = [claim.sentence for claim in claims]
+        sooner = [one for one in self.sooner if self.concludes(one.measure.name)]
+        claimed = [self._rows(claim) for claim in claims]
+        sooner.sort(key=lambda one: [*claimed, pair := (one.arm, one.against)].index(pair))
+        laws = list(self.laws.sentences) if self.laws else []
+        related = [self.related.sentence] if self.related and self.concludes(answer.y) else []
+        compared = [one.sentence for one in self.compared if self.concludes(answer.y)]
+        main = related
+        if answer.kind == "scaling":
+            main += laws[:SUMMARY_LINES]
+        if answer.steps:  # the first comparison of steps, and then how that row ends
+            main += [*(one.sentence for one in sooner[:1]), *verdicts[:1]]
+            main += [one.sentence for one in sooner]
+        ranked = (
+            *main,
+            *verdicts[:1],
+            *self._savings,
+            *(sentence for name, sentence in withheld.items() if name == answer.y),
+            *verdicts,
+            *withheld.values(),
             *shared_rate_sentences(self.study, self.cells, self.claims),
-            *(self.laws.sentences if self.laws else ()),
-            *(sooner.sentence for sooner in self.sooner if self.concludes(sooner.measure.name)),
-            *(drawn if self.concludes(self.study.answer.y) else ()),
-        ]
+            *compared,
+            *(line for one in sooner for line in (one.sentence, *one.remarks)),
+            *laws,
+        )
+        return list(dict.fromkeys(ranked))
+
+    def _rows(self, answered: Answered) -> tuple[str, str]:
+        """The names of the two rows that a claim compares."""
+        claim = answered.claim
+        return arm_name(self.study.arm(claim.arm)), arm_name(self.study.arm(claim.against))
 
     @property
     def sweeps(self) -> list[Swept]:
@@ -99,21 +128,38 @@ class Analysis:
 
     @property
     def opening(self) -> list[str]:
-        """The sentences at the top of the page: all of them, or the study's summary."""
-        if self.doubts or not (self.study.answer.summary or self.study.answer.kind == "scaling"):
-            return self.sentences
-        if self.study.answer.kind == "scaling" and self.laws and self.laws.sentences:
-            return list(self.laws.sentences[:3])
-        lines = []
-        if self.study.answer.steps and self.concludes(self.study.answer.y):
-            lines += [sooner.sentence for sooner in self.sooner]
-        if not lines:
-            lines = list(dict.fromkeys([*self.sentences[:1], *self._savings, *self.sentences]))
-        return lines[:SUMMARY_LINES]
+        """The study's answer, which opens its page and ends the terminal's output."""
+        return self.sentences[:SUMMARY_LINES] or self._best_row
+
+    @property
+    def _best_row(self) -> list[str]:
+        """The answer of a study that makes no claim: its best row, if two have finished."""
+        measure = self.main_measure
+        rows = [cell for cell in self.cells if cell.values(measure.name)]
+        means = {cell.name: fmean(cell.values(measure.name).values()) for cell in rows}
+        if len(means) < 2:
+            return []
+        best, second, *_ = sorted(means, key=means.__getitem__, reverse=measure.higher_is_better)
+        first, other = (
+            plain_minus(f"{means[name]:{loss_format(means[name])}}") + with_space(measure.unit)
+            for name in (best, second)
+        )
+        return [
+            f"The best mean {measure.label} is {first} for {named(best)}, followed by {other} for "
+            f"{named(second)}.",
+            "The study makes no claim, so that difference is not tested here.",
+        ]
+
+    @property
+    def main_measure(self) -> Measure:
+        """The measure of the opening figure: ``answer.y``, the first claim's, or else the first."""
+        if self.study.answer.y:
+            return self.study.drawn
+        return self.claims[0].measure if self.claims else self.study.scores[0]
 
     @property
     def _savings(self) -> list[str]:
-        """In a study of curves, the steps and hours that the first claim's arm saves."""
+        """In a study of curves, the steps that the first claim's row saves."""
         if self.study.answer.kind != "curves":
             return []
         return [
@@ -122,8 +168,7 @@ class Analysis:
             for sooner in self.sooner
             if first.verdict == "better"
             and sooner.measure == first.measure
-            and sooner.arm == arm_name(self.study.arm(first.claim.arm))
-            and sooner.against == arm_name(self.study.arm(first.claim.against))
+            and (sooner.arm, sooner.against) == self._rows(first)
         ]
 
     @property
@@ -250,8 +295,8 @@ def control_warnings(analysis: Analysis) -> list[str]:
     for measure in (measure for measure in generated if measure not in deciding):
         if weak := [cell.name for cell in cells if is_unlearned(cell, measure)]:
             warnings.append(
-                f"Warning: {measure.label} is not clearly better than at step 0 for "
-                f"{'; '.join(weak)}. There it may measure only the decoder."
+                f"Warning: the {measure.label} is not clearly better than at step 0 for "
+                f"{listed([named(name) for name in weak])}. There it may measure only the decoder."
             )
     if generated and not any(step_zero(cell, m) for cell in cells for m in generated):
         warnings.append(
@@ -314,7 +359,7 @@ def _like_control(analysis: Analysis, names: Mapping[str, str]) -> list[str]:
         if fmean(shares) >= LINEAR and abs(fmean(lost)) < DECIBELS:
             warnings.append(
                 f"Warning: {cell.name} is barely different from its control: "
-                + plain_minus(f"PSNR changes by {-fmean(lost):+.2f} dB")
+                + plain_minus(f"the PSNR changes by {-fmean(lost):+.2f} dB")
                 + f", and a linear map explains {fmean(shares):.0%} of its latents. The row says "
                 "little about its method."
             )

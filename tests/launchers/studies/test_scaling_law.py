@@ -227,7 +227,7 @@ def test_one_seed_and_an_unfinished_study_say_so(study):
     outcomes = simulated(study)
     words = analysed(study, [one for one in outcomes if one.seed == 0])[1]
     assert "one seed gives no intervals" in words and "15 of 30 runs are in the fit" in words
-    assert analysed(study, outcomes[:6])[1].startswith("No law yet: 1 of 30 runs")
+    assert analysed(study, outcomes[:6])[1].startswith("There is no law yet: 1 of 30 runs")
 
 
 def test_a_rate_at_the_edge_is_named_once_with_a_key_of_the_users_file(study, tmp_path):
@@ -298,7 +298,7 @@ def test_the_forecast_is_written_before_the_withheld_run_and_then_stays(shipped,
     assert trivial == pytest.approx(TRUTH.loss(*UNITS), rel=0.01)
 
     page = write_study_page(study, simulated(study, withheld=1.0), tmp_path).read_text()
-    assert "meets the aim" in page and page.count("<svg") == 3 and "step 0" in page
+    assert "meets the aim" in page and page.count("<svg") == 3 and "At step 0" in page
     assert "meets the aim" in (tmp_path / "study.md").read_text()
     assert len((tmp_path / "runs.csv").read_text().splitlines()) == 1 + 32 * 4
 
@@ -314,7 +314,7 @@ def test_a_longer_withheld_run_is_forecast_at_its_own_lengths(shipped, tmp_path)
     law, words = analysed(study, outcomes := simulated(study, withheld=1.0))
     truth = TRUTH.loss(law.forecast.parameters, 10_000 * PER_STEP, ALL)
     assert law.forecast.by_steps["10000"] == pytest.approx(truth, rel=0.02)
-    assert "5 times the steps" in words and "Result of 2 of 2 seeds" in words
+    assert "5 times the steps" in words and "result of 2 of 2 seeds" in words
     assert "meets the aim" in write_study_page(study, outcomes, tmp_path).read_text()
 
 
@@ -395,7 +395,7 @@ def test_both_laws_forecast_and_then_run_their_withheld_runs(words, tmp_path, mo
     begun = set(Path("study/runs").glob("*/*"))
     assert cli.main([*command, "withheld=true"]) == 0
     assert forecasts == {path: path.read_text() for path in forecasts}
-    assert Path("study/study.md").read_text().count("Result of 1 of 1 seeds") == 2
+    assert Path("study/study.md").read_text().count("result of 1 of 1 seeds") == 2
     outcomes = read_outcomes(Path("study"))
     assert len(outcomes) == 2 * 5 * 2
     assert len({Path(one.runs["trunk"]) for one in outcomes} - begun) == 2  # the withheld ones

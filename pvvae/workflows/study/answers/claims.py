@@ -5,7 +5,14 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import Literal
 
-from pvvae.workflows.study.answers.figures import interval_words, plain_minus, with_space
+from pvvae.workflows.study.answers.wording import (
+    capitalised,
+    decimals,
+    interval_words,
+    named,
+    plain_minus,
+    with_space,
+)
 from pvvae.workflows.study.cells import Condition, cell_of, left_out
 from pvvae.workflows.study.outcomes import arm_name
 from pvvae.workflows.study.spec.entries import ClaimEntry, Measure, references
@@ -108,35 +115,44 @@ def _answer(
 ) -> Answered:
     """Answer a claim from pairs of cells: one pair, or one at each value of ``claim.over``."""
     effect = pooled_effect(measure, pairs, claim.over)
-    noun = f"pairs (seed, {claim.over})" if claim.over else "seeds"
     gaps = tuple(
         f"{arm_name(cell.arm)}, {gap}"
         for pair in pairs
         for cell in pair
         for gap in cell.gaps(measure)
     )
-    sentence = sentence_of(claim.subject, measure, effect, noun=noun)
+    against = _reference(claim, pairs[0])
+    sentence = sentence_of(claim.subject, measure, effect, against=against)
     if effect is not None and effect.interval is not None:
         if once := [s for pair in pairs for s in unrepeated_runs(study, *pair, measure.stage)]:
             effect = replace(effect, interval=None, bootstrap=None, standardised=None)
             sentence = (
-                f"{claim.subject}: {measure.label} {_moved(effect, measure)}, with no interval: "
-                f"all seeds of an arm share one run of {once[0]}"
+                f"{claim.subject} {_moves(effect, measure)}{against}, but there is no interval, "
+                f"since all seeds of a row share one run of {once[0]}"
             )
         elif any(differ_in_given_weights(study, *pair, measure.stage) for pair in pairs):
-            sentence += "; for these weights only, which all seeds share"
+            sentence += "; this holds for these weights only, which all seeds share"
     if gaps:
         both = len(effect.pairs) if effect is not None else 0
         asked = sum(len(arm.seeds) for arm, _ in pairs)
-        sentence += f" ({both} of {asked} {noun} finished in both; {'; '.join(gaps)})"
+        noun = "pairs of runs" if claim.over else "seeds"
+        sentence += f" (both rows have {both} of {asked} {noun}: {'; '.join(gaps)})"
     return Answered(
         claim=claim,
         measure=measure,
         effect=effect,
         verdict=_verdict(measure, effect),
-        sentence=f"{sentence}.",
+        sentence=f"{capitalised(sentence)}.",
         gaps=gaps,
     )
+
+
+def _reference(claim: ClaimEntry, pair: tuple[Condition, Condition]) -> str:
+    """A phrase that says what a claim's row is compared with, unless its subject does."""
+    own, other = (cell.arm for cell in pair)
+    name = named(arm_name({factor: v for factor, v in other.items() if v != own[factor]}))
+    phrase = "" if "instead of" in claim.subject else f" compared with {name}"
+    return phrase + (f", on average over all values of {claim.over}" if claim.over else "")
 
 
 def pooled_effect(
@@ -174,36 +190,39 @@ def is_relative(measure: Measure, values: Iterable[float]) -> bool:
     return all(value > 0 for value in values) and not (is_ratio or is_signed)
 
 
-def sentence_of(
-    subject: str, measure: Measure, effect: Effect | None, *, noun: str = "seeds"
-) -> str:
-    """Describe an effect in a sentence without a full stop; ``noun`` names the paired units."""
+def sentence_of(subject: str, measure: Measure, effect: Effect | None, *, against: str = "") -> str:
+    """Describe an effect in a sentence that has neither a capital nor a full stop yet.
+
+    ``against`` is a phrase that follows the verdict, such as " compared with AdamW".
+    """
     if effect is None:
-        return f"{subject}: nothing can be said of {measure.label}, no seed has both arms"
+        return f"{subject} cannot be judged by the {measure.label}, since no seed has both rows"
     if effect.interval is None:
-        return (
-            f"{subject}: {measure.label} {_moved(effect, measure)} with the one seed there is; one "
-            "seed shows nothing"
-        )
-    seeds = f"{effect.agreeing} of {len(effect.pairs)} {noun}"
-    if effect.seeds < len(effect.pairs):
-        seeds += f", interval over {effect.seeds} seeds"
-    if not effect.seen:
-        inside = f"{amount(effect.change, effect, measure)} {ends_of(effect, sign=1)}, {seeds}"
-        least = effect.detectable
-        found = f"; one of {amount(least, effect, measure)} could have been found" if least else ""
-        return f"{subject}: no effect on {measure.label} seen ({inside}){found}"
-    verb, sign = ("lowers", -1) if effect.change < 0 else ("raises", 1)
-    size = amount(abs(effect.change), effect, measure)
-    return f"{subject} {verb} {measure.label} by {size} {ends_of(effect, sign=sign)}, {seeds}"
+        return f"{subject} {_moves(effect, measure)}{against}, but one seed gives no interval"
+    if effect.seen:
+        return f"{subject} {_moves(effect, measure)}{against}"
+    return (
+        f"{subject} has no clear effect on the {measure.label}{against}: the change is "
+        f"{change_words(effect, measure.unit)}{detectable_words(effect, measure)}"
+    )
 
 
-def _moved(effect: Effect, measure: Measure) -> str:
-    """The size and direction of a change in words, without an interval."""
+def _moves(effect: Effect, measure: Measure) -> str:
+    """A predicate that gives the direction and the size of a change."""
     if effect.change == 0:
-        return "does not change"
-    way = "lower" if effect.change < 0 else "higher"
-    return f"is {amount(abs(effect.change), effect, measure)} {way}"
+        return f"does not change the {measure.label}"
+    verb, sign = ("lowers", -1) if effect.change < 0 else ("raises", 1)
+    return f"{verb} the {measure.label} by {change_words(effect, measure.unit, sign=sign)}"
+
+
+def detectable_words(effect: Effect, measure: Measure) -> str:
+    """A clause on the smallest change that the runs could have shown; empty if it is unknown."""
+    least = effect.detectable
+    return (
+        f", and these runs could have shown one of {amount(least, effect, measure)}"
+        if least
+        else ""
+    )
 
 
 def amount(change: float, effect: Effect, measure: Measure) -> str:
@@ -229,13 +248,22 @@ def ends_of(effect: Effect, *, sign: int) -> str:
 
 
 def _digits(change: float, effect: Effect) -> str:
-    """Round a change so that the interval's half-width and both ends keep a significant digit."""
+    """Round a change to the places that its interval and its own size call for.
+
+    The interval's half-width and both its ends keep a significant digit. However wide the interval
+    is, a small change keeps a decimal, so that 0.6 dB does not become 1 dB. Without an interval, a
+    change has two significant digits.
+    """
     scale = 100.0 if effect.relative else 1.0
-    ends = effect.interval or (effect.change, effect.change)
-    half = (ends[1] - ends[0]) / 2 or abs(effect.change)
-    sizes = [scale * size for size in (half, *map(abs, ends)) if size > 0]
-    places = max((-math.floor(math.log10(size)) for size in sizes), default=0)
-    return plain_minus(f"{scale * change:z.{min(max(places, 0), 4)}f}")  # z: no minus before zero
+    size = scale * abs(effect.change)
+    if effect.interval is None:
+        places = decimals(size, 2) if size else 0
+    else:
+        low, high = effect.interval
+        sizes = (scale * abs(one) for one in ((high - low) / 2, low, high))
+        places = max((decimals(one, 1) for one in sizes if 0 < one < math.inf), default=0)
+        places = max(places, int(0 < size < (1 if effect.relative else 10)))
+    return plain_minus(f"{scale * change:z,.{min(places, 6)}f}")  # z: no minus before zero
 
 
 def _verdict(measure: Measure, effect: Effect | None) -> Verdict:
@@ -276,7 +304,8 @@ def relate(study: Study, cells: Sequence[Condition]) -> Related:
     found = relation([x for _, x, _ in runs], [y for _, _, y in runs], units=seeds)
     if found is None:
         words = (
-            f"{labels[y]} and {labels[x]}: runs are too few ({len(runs)}), or too alike{omitted}."
+            f"The {len(runs)} finished runs are too few or too alike to relate the {labels[y]} to "
+            f"the {labels[x]}{omitted}."
         )
         return Related(found=None, runs=runs, sentence=words)
     return Related(
@@ -293,22 +322,22 @@ def is_seen(found: Relation) -> bool:
 
 def _sentence(found: Relation, x: str, y: str) -> str:
     if is_seen(found):
-        said = f"{y} {'rises' if found.slope > 0 else 'falls'} with {x}"
+        said = f"The {y} {'rises' if found.slope > 0 else 'falls'} with the {x}"
     else:
-        said = f"no relation of {y} to {x} is seen"
+        said = f"The {y} has no clear relation to the {x}"
     return (
-        f"{said}, over {found.runs} runs: correlation {_words(found.pearson)}, of ranks "
-        f"{_words(found.spearman)}{'' if is_seen(found) else _reach(found)}"
+        f"{said}: over {found.runs} runs, the correlation is {_words(found.pearson)} and the rank "
+        f"correlation is {_words(found.spearman)}{'' if is_seen(found) else _reach(found)}"
     )
 
 
 def _reach(found: Relation) -> str:
     """A clause that states the weakest correlation that the runs could have detected."""
     if found.detectable is None or found.detectable >= 0.995:
-        return "; these runs could not have found any short of a perfect one"
-    return f"; one of {found.detectable:.2f} could have been found"
+        return "; these runs could have shown only a perfect correlation"
+    return f"; these runs could have shown a correlation of {found.detectable:.2f}"
 
 
 def _words(one: Estimate) -> str:
-    ends = "" if one.interval is None else " [{:.2f}, {:.2f}]".format(*one.interval)
-    return f"{one.value:.2f}{ends}"
+    value, *ends = (plain_minus(f"{x:z.2f}") for x in (one.value, *(one.interval or ())))
+    return value + (interval_words(*ends, level=LEVEL) if ends else "")

@@ -1,13 +1,26 @@
 """Comparing a study's arms at equal cost, and by the steps that they need for equal quality."""
 
 from collections.abc import Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from statistics import fmean
 
 from pvvae.metrics.score_catalog import SCORES
-from pvvae.workflows.study.answers.claims import compared_cells, effect_of, sentence_of
-from pvvae.workflows.study.answers.figures import named
-from pvvae.workflows.study.cells import Condition, cell_of, left_out, looks, without_repeated_curves
+from pvvae.workflows.study.answers.claims import (
+    change_words,
+    compared_cells,
+    detectable_words,
+    effect_of,
+    sentence_of,
+)
+from pvvae.workflows.study.answers.wording import named
+from pvvae.workflows.study.cells import (
+    Condition,
+    cell_of,
+    left_out,
+    listed,
+    looks,
+    without_repeated_curves,
+)
 from pvvae.workflows.study.spec.entries import Measure
 from pvvae.workflows.study.spec.study import Study
 from pvvae.workflows.study.statistics.effects import Effect, paired_effect
@@ -52,7 +65,7 @@ def _of_score(name: str, value: str, *, equal: bool = False) -> Cost:
 COSTS = {
     "parameters": _of_score("parameters", "parameters", equal=True),
     "flops": Cost(name="FLOPs", factor=1e-12, unit="TFLOPs", equal=True),
-    "seconds": Cost(name="wall-clock", factor=1 / 60, unit="min", equal=True),
+    "seconds": Cost(name="wall-clock time", factor=1 / 60, unit="min", equal=True),
     "memory": _of_score("memory", "times.tmem"),
     "speed": _of_score("speed", "times.tspeed"),
 }
@@ -131,10 +144,10 @@ def _whose(cells: Sequence[Condition], measure: Measure, cost: str) -> str:
     several = any(looks(o, measure.name) and len(o.runs) > 1 for c in cells for o in c.sound)
     own = cost == "flops" and any(measure.name in o.flops for c in cells for o in c.sound)
     if several and (cost in HOURS or own):
-        return " (of the stage that was measured, without those before it)"
+        return " (counting only the measured stage)"
     if cost != "seconds" or not several:
         return ""
-    return " (of all stages together, spread evenly over the steps of the one that was measured)"
+    return " (counting all stages, spread evenly over the steps of the measured one)"
 
 
 def _compared(measure: Measure, equal: Equal, *, remark: str) -> Compared:
@@ -144,16 +157,16 @@ def _compared(measure: Measure, equal: Equal, *, remark: str) -> Compared:
             f"{named(who)} has {_range(*ends, equal.cost)}" for who, ends in equal.ranges.items()
         ]
         words = (
-            f"At equal {name}: not reached, no amount is common to all runs ({'; '.join(ranges)})"
+            f"The runs have no range of {name} in common, so they cannot be compared at equal "
+            f"{name}: {listed(ranges)}{remark}."
         )
-        words += f"{remark}."
         return Compared(equal=equal, effects={}, sentence=words)
     first, *others = equal.values
     before = equal.values[first]
     effects = {who: effect_of(measure, equal.values[who], before) for who in others}
     said = [sentence_of(named(who), measure, effect) for who, effect in effects.items()]
-    at = f"At equal {name} ({shown(equal.at, equal.cost)}), against {named(first)}"
-    return Compared(equal=equal, effects=effects, sentence=f"{at}: {'; '.join(said)}{remark}.")
+    at = f"At equal {name} ({shown(equal.at, equal.cost)}) and compared with {named(first)}"
+    return Compared(equal=equal, effects=effects, sentence=f"{at}, {'; '.join(said)}{remark}.")
 
 
 def pareto_front(cells: Sequence[Condition], measure: Measure, cost: str) -> dict[str, bool]:
@@ -197,6 +210,8 @@ class Sooner:
     never: tuple[int, ...]
     """The seeds in which the arm never reaches the other arm's final value."""
     sentence: str
+    remarks: tuple[str, ...] = ()
+    """Further sentences: the hours that those steps take, and the seeds that fall short."""
 
 
 def convergence(study: Study, cells: Sequence[Condition]) -> list[Sooner]:
@@ -247,6 +262,11 @@ def _sooner(measure: Measure, cell: Condition, baseline: Condition, *, every_see
             needed[seed] = cost_of_reaching(theirs[seed], last, higher_is_better=higher) or 0.0
     # The seeds that get there are the fast ones, so their mean alone would flatter the arm.
     effect = None if set(never) - taken.keys() else paired_effect(taken, needed, relative=True)
+    remarks = (
+        _in_hours(measure, cell, baseline, seeds=list(taken)) if taken else "",
+        f"With {_seeds(never)}, {named(cell.name)} never reaches {_target(measure, baseline)}, so "
+        "both rows are timed to its own final value there." * bool(never),
+    )
     return Sooner(
         arm=cell.name,
         against=baseline.name,
@@ -254,14 +274,13 @@ def _sooner(measure: Measure, cell: Condition, baseline: Condition, *, every_see
         effect=effect,
         never=tuple(never),
         sentence=_sentence(measure, cell, baseline, effect, never, reached=len(taken))
-        + ("" if effect is None else _in_hours(measure, cell, baseline, seeds=list(taken)))
-        + left_out((cell, baseline), measure)
-        + ".",
+        + f"{left_out((cell, baseline), measure)}.",
+        remarks=() if effect is None else tuple(filter(None, remarks)),
     )
 
 
 def _in_hours(measure: Measure, cell: Condition, baseline: Condition, *, seeds: list[int]) -> str:
-    """A clause with both arms' mean hours to the baseline's final value, as step costs differ."""
+    """A sentence with both rows' mean hours to the baseline's final value, as step costs differ."""
     targets, means = baseline.looks(measure.name), []
     for one in (cell, baseline):
         hours = [
@@ -277,7 +296,18 @@ def _in_hours(measure: Measure, cell: Condition, baseline: Condition, *, seeds: 
             return ""
         means.append(fmean(filter(None, hours)))
     unit = time_of_curves((cell, baseline), measure)
-    return f"; that takes {means[0]:.3g} {unit}, against {means[1]:.3g}" if unit in HOURS else ""
+    return (
+        f"Reaching {_target(measure, baseline)} takes {named(cell.name)} {means[0]:.3g} {unit}, "
+        f"against {means[1]:.3g} for {named(baseline.name)}."
+    ) * (unit in HOURS)
+
+
+def _target(measure: Measure, baseline: Condition) -> str:
+    return f"the final {measure.label} of {named(baseline.name)}"
+
+
+def _seeds(seeds: Sequence[int]) -> str:
+    return f"seed{'s' if len(seeds) > 1 else ''} {listed(list(map(str, seeds)))}"
 
 
 def _sentence(
@@ -289,15 +319,20 @@ def _sentence(
     *,
     reached: int,
 ) -> str:
-    target = f"the last {measure.label} of {named(baseline.name)}"
-    seeds = f"seed{'s' if len(never) > 1 else ''} {', '.join(map(str, never))}"
+    name, target = named(cell.name), _target(measure, baseline)
     if effect is None and not never:
-        return f"{named(cell.name)}: nothing can be said of the steps to {target}"
-    if never and reached and effect is None:
+        return f"No seed shows how many steps {name} needs to reach {target}"
+    if effect is None and reached:
         share = f"{reached} of {reached + len(never)} seeds"
-        return f"{named(cell.name)} reaches {target} with only {share} (not {seeds})"
+        return f"{name} reaches {target} with only {share}, and not with {_seeds(never)}"
     if effect is None:
-        return f"{named(cell.name)} never reaches {target} ({seeds})"
-    steps = replace(measure, label=f"the number of steps to {target}", unit="")
-    short = f"; with {seeds} it falls short, so both are timed to its own last value there"
-    return sentence_of(named(cell.name), steps, effect) + (short if never else "")
+        return f"{name} does not reach {target} with any seed"
+    if effect.interval is not None and not effect.seen:
+        return (
+            f"{name} needs neither clearly more nor clearly fewer steps to reach {target}: the "
+            f"change is {change_words(effect)}{detectable_words(effect, measure)}"
+        )
+    way, sign = ("fewer", -1) if effect.change < 0 else ("more", 1)
+    size, _, interval = change_words(effect, sign=sign).partition(" ")
+    how_sure = f" {interval}" if interval else ", but one seed gives no interval"
+    return f"To reach {target}, {name} needs {size} {way} steps{how_sure}"

@@ -7,9 +7,10 @@ from statistics import fmean
 
 from pvvae.workflows.study.answers.claims import Answered, compared_cells, effect_of
 from pvvae.workflows.study.answers.learning_rates import own_rate_twin
-from pvvae.workflows.study.cells import Condition
+from pvvae.workflows.study.answers.wording import capitalised, named
+from pvvae.workflows.study.cells import Condition, listed
 from pvvae.workflows.study.outcomes import loss_format, size_name, size_of
-from pvvae.workflows.study.spec.entries import UNTRAINED, Measure
+from pvvae.workflows.study.spec.entries import UNTRAINED, WHOLE, Measure
 from pvvae.workflows.study.spec.study import Study
 
 
@@ -106,12 +107,12 @@ def qualified(
         rows = [cell for pair in compared_cells(study, claim, cells) for cell in pair]
         is_blind = answered.verdict == "no effect" and measure.stage in blind
         if names := [cell.name for cell in rows if is_unlearned(cell, measure)]:
-            reason = f"since {_unlearned(measure, names)}"
+            reason = f", since {_unlearned(measure, names)}"
         elif study.inconclusive or measure.name in withheld or is_blind:
-            reason = f"about {measure.label}"
+            reason = ", since a control has failed" * (not study.inconclusive)
         else:
             return answered
-        sentence = f"{claim.subject}: no conclusion {reason}."
+        sentence = f"{capitalised(claim.subject)} cannot be judged by the {measure.label}{reason}."
         return replace(answered, verdict="open", sentence=sentence)
 
     return list(map(judged, claims))
@@ -121,13 +122,14 @@ def _unconfirmed(control: Answered) -> str:
     if control.verdict == "open" and control.gaps:
         return f"its positive control has not finished ({'; '.join(control.gaps)})"
     return (
-        f"its positive control is not separated. It should have come out "
-        f"{control.claim.expected}, but the result is: {control.sentence.removesuffix('.')}"
+        f"its positive control is not separated, although it should have come out "
+        f"{control.claim.expected}: {control.sentence.removesuffix('.')}"
     )
 
 
 def _unlearned(measure: Measure, names: Sequence[str]) -> str:
-    return f"{measure.label} is not clearly better than at step 0 for {'; '.join(names)}"
+    rows = listed([named(name) for name in names])
+    return f"the {measure.label} is not clearly better than at step 0 for {rows}"
 
 
 def curve_doubt(name: str, study: Study, cells: Sequence[Condition]) -> str:
@@ -136,7 +138,7 @@ def curve_doubt(name: str, study: Study, cells: Sequence[Condition]) -> str:
     if not curve:
         return ""
     smallest, largest = curve[0][1], curve[-1][1]
-    opening = f"{CANNOT_TELL} how {name} scales"
+    opening = f"{CANNOT_TELL} how {'the loss' if name == WHOLE else named(name)} scales"
     if is_unlearned(largest, measure):
         return f"{opening}: {_unlearned(measure, [largest.name])}."
     ends = (smallest, largest)
@@ -149,8 +151,8 @@ def curve_doubt(name: str, study: Study, cells: Sequence[Condition]) -> str:
     form = loss_format(losses[1])
     return (
         f"{opening}: from {curve[0][0]:,.0f} to {curve[-1][0]:,.0f} {size_name(study.answer.x)}, "
-        f"{measure.label} falls from {losses[0]:{form}} to {losses[1]:{form}}, but at step 0 it "
-        f"already falls from {starts[0]:{form}} to {starts[1]:{form}}."
+        f"the {measure.label} falls from {losses[0]:{form}} to {losses[1]:{form}}, but at step 0 "
+        f"it already falls from {starts[0]:{form}} to {starts[1]:{form}}."
     )
 
 

@@ -3,7 +3,7 @@
 from collections.abc import Sequence
 from dataclasses import dataclass
 
-from pvvae.workflows.study.answers.claims import Answered, amount, effect_of, ends_of
+from pvvae.workflows.study.answers.claims import Answered, change_words, effect_of
 from pvvae.workflows.study.cells import Condition, cell_of
 from pvvae.workflows.study.outcomes import Arm, RateChoice, arm_name
 from pvvae.workflows.study.spec.entries import RATE_OF, Measure
@@ -37,7 +37,7 @@ def edge_warnings(sweeps: Sequence[Swept]) -> list[str]:
     """A line for each sweep whose best rate may lie outside its grid."""
     return [
         f"Warning: in stage {one.stage}, the best learning rate of {one.cell}, "
-        f"{one.choice.rate:g}, is the {one.choice.edge} that was tried, so this arm may not be at "
+        f"{one.choice.rate:g}, is the {one.choice.edge} that was tried, so this row may not be at "
         f"its best. Widen stages.{one.stage}.sweep."
         for one in sweeps
         if one.choice.edge
@@ -117,8 +117,8 @@ def shared_rate_sentences(
         parts = [] if moved is None else [_at(other, one.measure, moved, other)]
         parts += [] if moved_other is None else [_at(arm, one.measure, arm, moved_other)]
         found.append(
-            f"With shared learning rates, {one.claim.subject} changes {one.measure.label} not by "
-            f"{_words(one.effect, one.measure)} but by {', and by '.join(parts)}."
+            f"With shared learning rates, {one.claim.subject} changes the {one.measure.label} not "
+            f"by {_words(one.effect, one.measure)} but by {', and by '.join(parts)}."
         )
     return list(dict.fromkeys(found))
 
@@ -142,10 +142,9 @@ def _rates(cell: Condition) -> dict[str, float]:
 
 def _at(lender: Condition, measure: Measure, arm: Condition, against: Condition) -> str:
     effect = effect_of(measure, arm.comparable(measure), against.comparable(measure))
-    found = "an unknown amount (see Runs)" if effect is None else _words(effect, measure)
+    found = "an unknown amount" if effect is None else _words(effect, measure)
     return f"{found} at the rates of {lender.name}"
 
 
 def _words(effect: Effect, measure: Measure) -> str:
-    ends = "" if effect.interval is None else f" {ends_of(effect, sign=1)}"
-    return f"{'+' if effect.change > 0 else ''}{amount(effect.change, effect, measure)}{ends}"
+    return f"{'+' if effect.change > 0 else ''}{change_words(effect, measure.unit)}"

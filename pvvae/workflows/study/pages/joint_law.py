@@ -4,46 +4,46 @@ import shlex
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import asdict
 from functools import partial
-from html import escape
+from itertools import chain, zip_longest
 from pathlib import Path
 from statistics import fmean
 from typing import Any
 
-import matplotlib as mpl
 import numpy as np
 import yaml
-from matplotlib import ticker
-from matplotlib.figure import Figure
 
 from pvvae import config as codec
-from pvvae import formats
 from pvvae.config.codec import SHIPPED_CONFIGS, find_config
-from pvvae.files import write_json, write_text
+from pvvae.files import write_text
 from pvvae.run.data_seen import value_at
 from pvvae.run.fingerprints import digest_of
-from pvvae.workflows.pages.html_shell import Section, shell
-from pvvae.workflows.pages.svg import INK, STYLE, stand_in, svg_of
-from pvvae.workflows.report.tables.formats import (
-    bullets,
-    code_block,
-    csv_table,
-    html_table,
-    latex_table,
-    markdown_document,
-    markdown_escaped,
-    markdown_table,
-    paragraph,
-    printed,
-)
+from pvvae.workflows.report.tables.formats import csv_table
 from pvvae.workflows.report.tables.grid import ABSENT, Grid, GridCell, Line
+from pvvae.workflows.study.analysis import SUMMARY_LINES
 from pvvae.workflows.study.answers.doubts import CANNOT_TELL
 from pvvae.workflows.study.answers.learning_rates import law_edge_warnings, short_sweep_warnings
+from pvvae.workflows.study.answers.wording import capitalised
 from pvvae.workflows.study.cells import cells_of, standing
 from pvvae.workflows.study.outcomes import Outcome, arm_name, plain_name
-from pvvae.workflows.study.pages.plots import Plot, added_style, loss_ticks, write_plot_files
+from pvvae.workflows.study.pages.document import Document, Part, write_document
+from pvvae.workflows.study.pages.drawing import (
+    GREY,
+    INK,
+    WIDTH,
+    Look,
+    Plot,
+    band,
+    drawing,
+    finished,
+    legend,
+    look_of,
+    size_axis,
+    value_axis,
+)
 from pvvae.workflows.study.pages.tables import without_nan
 from pvvae.workflows.study.scaling.joint_law import Estimate, TrainingLaw
 from pvvae.workflows.study.scaling.joint_law_analysis import (
+    AXES,
     Advice,
     LawAnalysis,
     LawRun,
@@ -51,9 +51,9 @@ from pvvae.workflows.study.scaling.joint_law_analysis import (
     measured_falls,
 )
 from pvvae.workflows.study.scaling.joint_law_sentences import (
-    count,
     digits,
     interval,
+    law_answer,
     law_sentences,
     percent,
 )
@@ -71,9 +71,8 @@ from pvvae.workflows.study.spec.variations import at_length, near_width
 
 # --- Plots
 
-PLOT_SIZE = (3.9, 3.4)
-"""Inches; three plots in a row of the page."""
-DOTS = {"linestyle": "", "marker": "o", "markersize": 3.5, "markeredgewidth": 0}
+PLOT_SIZE = (WIDTH, 2.4)
+"""The width of a figure, and its height without the legend, in inches."""
 
 
 def law_plots(law: LawAnalysis) -> list[Plot]:
@@ -91,26 +90,26 @@ def law_plots(law: LawAnalysis) -> list[Plot]:
 def _plot(
     law: LawAnalysis, key: str, title: str, x: str, panel: Callable[[Any, LawAnalysis], list[float]]
 ) -> Plot:
-    name = f"law-{plain_name(law.design.name)}-{key}"
-    with mpl.rc_context(STYLE | {"svg.hashsalt": name}):
-        figure = Figure(figsize=PLOT_SIZE)
-        axes = figure.add_axes((0.13, 0.13, 0.83, 0.7), xscale="log", yscale="log")
-        ticks = sorted(set(panel(axes, law)))
-        axes.set_xticks(ticks, [f"{x:,.0f}" if x < 1e4 else count(x) for x in ticks])
-        axes.set_xlabel(x, color=INK, labelpad=2)
-        low, high = axes.get_ylim()
-        loss_ticks(axes, wide=high > 4 * low)
-        axes.xaxis.set_minor_locator(ticker.NullLocator())
-        figure.legend(loc="upper center", ncols=3, frameon=False, fontsize=7, labelcolor=INK)
+    name, y = f"law-{plain_name(law.design.name)}-{key}", f"held-out {law.design.loss}"
+    with drawing(name, x=x, y=y, height=PLOT_SIZE[1]) as axes:
+        size_axis(axes, set(panel(axes, law)))
+        series = [line for line in axes.lines if not line.get_label().startswith("_")]
+        value_axis(axes, [value for line in series for value in line.get_ydata()], log=True)
+        legend(axes, [(line.get_label(), _look_of_line(line)) for line in series])
         marks = "dot: a run"
         if law.fitted is not None and not law.flat:
             marks += "; line: the law" + ("; band: its interval" if law.identified else "")
-        return Plot(
-            name=name,
-            title=f"Held-out {law.design.loss} {title}",
-            svg=svg_of(figure, name),
-            marks=marks,
-        )
+        return finished(axes, name, title=f"{law.design.name}: {y} {title}", marks=marks)
+
+
+def _look_of_line(line: Any) -> Look:
+    look = {"color": line.get_color(), "marker": line.get_marker(), "linestyle": line.get_ls()}
+    return look | {"markerfacecolor": line.get_markerfacecolor()}
+
+
+def _dots(number: int, label: str) -> Look:
+    """The look of the runs of one series."""
+    return look_of(number) | {"linestyle": "", "markersize": 3, "label": label}
 
 
 def _best(law: LawAnalysis, parameters: float, videos: float) -> Callable[[TrainingLaw], float]:
@@ -133,8 +132,7 @@ def _line(
     found = [law.fitted.positive(loss(x)) for x in xs]
     axes.plot(xs, [one.value for one in found], color=colour, linewidth=1.2)
     if law.identified:
-        low, high = ([one.low for one in found], [one.high for one in found])
-        axes.fill_between(xs, low, high, color=colour, alpha=0.16, linewidth=0)
+        band(axes, xs.tolist(), [(one.low, one.high) for one in found], {"color": colour})
 
 
 def _chosen(runs: Sequence[LawRun]) -> list[float]:
@@ -142,27 +140,23 @@ def _chosen(runs: Sequence[LawRun]) -> list[float]:
 
 
 def _over_videos(axes: Any, law: LawAnalysis) -> list[float]:
-    videos = [run.videos for run in law.runs]
+    videos = [run.point(run.chosen).videos for run in law.runs]
     for number, size in enumerate(dict.fromkeys(run.size for run in law.runs)):
-        runs, ink = [run for run in law.runs if run.size == size], stand_in(number)
-        label = f"width {size.width}"
-        axes.plot([run.videos for run in runs], _chosen(runs), color=ink, label=label, **DOTS)
-        _line(axes, law, videos, partial(_best, law, size.parameters), ink)
-    _reference(axes, law, lambda run: run.start, "step 0", "--")
-    _reference(axes, law, lambda run: run.chosen.values.get(PCA), "PCA", ":")
+        runs, look = [r for r in law.runs if r.size == size], _dots(number, f"Width {size.width}")
+        axes.plot([run.point(run.chosen).videos for run in runs], _chosen(runs), **look)
+        _line(axes, law, videos, partial(_best, law, size.parameters), look["color"])
+    _pca(axes, law)
     return videos + _withheld(axes, law, lambda parameters, videos: videos)
 
 
-def _reference(
-    axes: Any, law: LawAnalysis, value: Callable[[LawRun], float | None], name: str, dashes: str
-) -> None:
+def _pca(axes: Any, law: LawAnalysis) -> None:
     found: dict[float, list[float]] = {}
     for run in sorted(law.runs, key=lambda run: run.videos):
-        if loss := value(run):
+        if loss := run.chosen.values.get(PCA):
             found.setdefault(run.videos, []).append(loss)
     if found:
         means = list(map(fmean, found.values()))
-        axes.plot(list(found), means, dashes, color=INK, linewidth=1.0, label=name)
+        axes.plot(list(found), means, ":", color=GREY, linewidth=1.0, label="PCA")
 
 
 def _over_parameters(axes: Any, law: LawAnalysis) -> list[float]:
@@ -193,7 +187,7 @@ def _by_videos(runs: Sequence[LawRun]) -> list[tuple[float, list[LawRun], dict[s
         (
             videos,
             [run for run in runs if run.videos == videos],
-            DOTS | {"color": stand_in(number), "label": f"{videos:,.0f} videos"},
+            _dots(number, f"{videos:,.0f} videos"),
         )
         for number, videos in enumerate(sorted({run.videos for run in runs}))
     ]
@@ -206,9 +200,11 @@ def _withheld(axes: Any, law: LawAnalysis, place: Callable[[float, float], float
     x, loss = place(forecast.parameters, forecast.videos), forecast.loss
     if forecast.identified:
         axes.plot([x, x], [loss.low, loss.high], color=INK, linewidth=1.0)
-    axes.plot([x], [loss.value], "D", color=INK, markerfacecolor="none", label="forecast")
+    axes.plot(
+        [x], [loss.value], "*", color=INK, markersize=7, markerfacecolor="none", label="Forecast"
+    )
     if law.withheld:
-        axes.plot([x] * len(law.withheld), _chosen(law.withheld), "x", color=INK, label="withheld")
+        axes.plot([x] * len(law.withheld), _chosen(law.withheld), "x", color=INK, label="Withheld")
     return [x]
 
 
@@ -241,6 +237,27 @@ def _entry(estimate: Estimate, form: Callable[[float], str]) -> GridCell:
     return GridCell(text=form(estimate.value), interval=interval(estimate, form))
 
 
+def falls_grid(laws: Sequence[LawAnalysis]) -> Grid:
+    """The opening table: for each law and quantity, its exponent and how far the loss falls."""
+    rows = [
+        (
+            f"{law.design.name}, {axis}",
+            _entry(law.values[AXES[axis]], "{:.2f}".format),
+            _entry(fall, percent),
+            ", ".join(map(percent, measured_falls(law.sound)[axis])) or ABSENT,
+        )
+        for law in laws
+        for axis, fall in law.falls.items()
+    ]
+    return _grid(
+        "",
+        ("Law, quantity", "Exponent", "Fall by the law", "Measured fall by seed"),
+        rows,
+        "A fall is that of the held-out loss over the fitted range of one quantity, with the other "
+        "two at their largest. Brackets are 90% intervals.",
+    )
+
+
 def _values(law: LawAnalysis) -> Grid:
     if law.fitted is None:
         return _grid("", (), ())
@@ -251,10 +268,11 @@ def _values(law: LawAnalysis) -> Grid:
 
     return _grid(
         "The law" if law.identified else "The law, which is not identified",
-        ("", *law.values),
-        [("Value", *(_entry(one, form) for one in law.values.values()))],
-        f"{FORMULA}, where n is the parameters over {parameters:,.0f}, t the tokens seen over "
-        f"{tokens:,.0f}, and v the distinct videos over {videos:,.0f}. A token is a latent cell.",
+        ("Parameter", "Value"),
+        [(name, _entry(one, form)) for name, one in law.values.items()],
+        f"{FORMULA}, where n is the number of parameters divided by {parameters:,.0f}, t is the "
+        f"number of tokens seen divided by {tokens:,.0f}, and v is the number of distinct videos "
+        f"seen divided by {videos:,.0f}. A token is one position of a latent.",
         "Each run is fitted up to one length past the one that its validation clips chose.",
     )
 
@@ -274,9 +292,9 @@ def _runs(law: LawAnalysis) -> Grid:
     for run in (*law.runs, *law.withheld):
         cells.setdefault((run.size.width, run.videos), []).append(run)
     columns: dict[str, Callable[[LawRun], float | None]] = {
-        "Step 0": lambda run: run.start,
+        "At step 0": lambda run: run.start,
         "PCA": lambda run: run.chosen.values.get(PCA),
-        "PSNR, dB": lambda run: run.chosen.values.get(PSNR),
+        "PSNR (dB)": lambda run: run.chosen.values.get(PSNR),
     }
     columns = {name: of for name, of in columns.items() if any(map(of, law.runs))}
 
@@ -386,11 +404,22 @@ def _keys(design: LawDesign, advice: Advice) -> dict[str, Any]:
 # --- The page
 
 ADVISED = "Train the advised size"
+MARKS = "Each mark is a run, and the lines are the law."
 LEAD = (
-    "Dots are runs, and lines are the law. Bands and brackets are 90% intervals, which take the "
-    "law's form and the held-out clips as given. Hours are those of training steps, at the pace "
-    "that was measured in these runs."
+    f"{MARKS} Bands and brackets are 90% intervals, which take the law's form and the held-out "
+    "clips as given. Hours are those of training steps, at the pace of these runs."
 )
+
+
+def answer_of_laws(study: LawStudy, laws: Sequence[LawAnalysis]) -> list[str]:
+    """The opening sentences: each law's first, then each law's second, as far as there is room."""
+    if study.inconclusive:
+        return [f"{CANNOT_TELL}: {study.inconclusive.strip()}"]
+    answers = [
+        [f"For {law.design.name}, {line[0].lower()}{line[1:]}" for line in law_answer(law)]
+        for law in laws
+    ]
+    return list(filter(None, chain(*zip_longest(*answers))))[:SUMMARY_LINES]
 
 
 def write_law_page(
@@ -400,76 +429,46 @@ def write_law_page(
     laws = [analyse_law(study, design, outcomes) for design in study.designs]
     cells = cells_of(study, outcomes)
     unsound = [o for cell in cells for o in cell.outcomes.values() if o.failed or o.stale]
-    notes = [f"{CANNOT_TELL}: {study.inconclusive.strip()}"] if study.inconclusive else []
-    notes += [f"Warning: {line}" for line in short_sweep_warnings(study)]
-    notes += [*law_edge_warnings(study, cells), standing(cells)]
     problems = [f"{arm_name(o.arm)}, seed {o.seed}: {o.failed or o.stale}" for o in unsound]
-    plots = {law.design.name: law_plots(law) for law in laws}
-    write_plot_files(plots, folder)
     advised = write_sizes(study, laws, folder)
-    plain = {"title": study.title, "command": command, "laws": [_plain(law) for law in laws]}
-    write_json(folder / "study.json", without_nan(plain) | {"pipelines": advised} | formats.stamp())
-    write_text(folder / "runs.csv", laws_csv(laws))
-    tables = (latex_table(grid) for law in laws for grid in law_grids(law))
-    write_text(folder / "study.tex", "\n".join(tables))
-    write_text(folder / "study.md", _markdown(study, laws, [*notes, *problems], advised, command))
-    train = "".join(f"<pre>{escape(line)}</pre>" for line in advised)
-    again = f"<pre>{escape(command)}</pre>" if command else ""
-    sections = [
-        *(_section(law, plots[law.design.name]) for law in laws),
-        Section(key="advised", head=ADVISED, body=train),
-        Section(key="problems", head="Failed or stale", body=_list(problems) if problems else ""),
-        Section(key="again", head="Make it again", body=again),
+    parts = [
+        Part(
+            key=f"law-{plain_name(law.design.name)}",
+            head=capitalised(law.design.name),
+            lead=LEAD,
+            sentences=law_sentences(law),
+            grids=law_grids(law),
+            plots=law_plots(law),
+            is_for_papers=True,
+        )
+        for law in laws
     ]
-    colours = max(max(len(law.design.videos), len(law.design.models)) for law in laws)
-    header = (
-        f'{added_style(colours)}<div class="lead"><p>{printed(study.note)}</p></div>'
-        + "".join(f'<p class="notice">{printed(note)}</p>' for note in notes[:-1])
-        + f'<p class="caption">{printed(notes[-1])}</p>'
+    plain = {"title": study.title, "command": command, "laws": [_plain(law) for law in laws]}
+    table = falls_grid(laws)
+    document = Document(
+        title=study.title,
+        answer=answer_of_laws(study, laws),
+        plot=next((plot for part in parts for plot in part.plots), None),
+        caption=f"{MARKS} Bands are 90% intervals.",
+        table=table if table.lines else None,
+        standing=standing(cells),
+        is_whole=all(len(law.runs) >= law.planned for law in laws),
+        warnings=[
+            *(f"Warning: {line}" for line in short_sweep_warnings(study)),
+            *law_edge_warnings(study, cells),
+        ],
+        note=study.note,
+        parts=[
+            *parts,
+            Part(key="advised", head=ADVISED, commands=advised),
+            Part(key="problems", head="Failed or stale runs", sentences=problems),
+            Part(key="again", head="Make it again", commands=list(filter(None, [command]))),
+        ],
+        colours=max(max(len(law.design.videos), len(law.design.models)) for law in laws),
+        plain=without_nan(plain) | {"pipelines": advised},
+        csv=laws_csv(laws),
     )
-    page = shell(sections, title=study.title, over="Study", heading=study.title, header=header)
-    write_text(folder / "index.html", page)
-    return folder / "index.html"
-
-
-def _section(law: LawAnalysis, plots: Sequence[Plot]) -> Section:
-    body = _list(law_sentences(law))
-    if plots:
-        figures = "".join(
-            f'<figure class="plot"><figcaption>{escape(plot.title)}</figcaption>{plot.svg}</figure>'
-            for plot in plots
-        )
-        body += (
-            f'<div class="grid plots thirds">{figures}</div><p class="caption">{escape(LEAD)}</p>'
-        )
-    for grid in law_grids(law):
-        body += f"<h3>{escape(grid.title)}</h3>{html_table(grid, look=['upright'])}"
-    return Section(key=f"law-{plain_name(law.design.name)}", head=law.design.name, body=body)
-
-
-def _list(sentences: Sequence[str]) -> str:
-    items = "".join(f"<li>{printed(sentence)}</li>" for sentence in sentences)
-    return f'<ul class="answers">{items}</ul>'
-
-
-def _markdown(
-    study: LawStudy,
-    laws: Sequence[LawAnalysis],
-    notes: Sequence[str],
-    advised: Sequence[str],
-    command: str,
-) -> str:
-    parts = [f"# {markdown_escaped(study.title)}", paragraph(study.note), *map(paragraph, notes)]
-    for law in laws:
-        parts += [
-            f"## {markdown_escaped(law.design.name)}",
-            bullets(law_sentences(law)),
-            *map(markdown_table, law_grids(law)),
-        ]
-    if advised:
-        parts += [f"## {ADVISED}", code_block("\n".join(advised), "sh"), "## Make it again"]
-    parts.append(code_block(command, "sh") if command else "")
-    return markdown_document(parts)
+    return write_document(document, folder)
 
 
 def _plain(law: LawAnalysis) -> dict[str, Any]:

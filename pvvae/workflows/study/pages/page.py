@@ -1,54 +1,37 @@
-"""The page of a study: its answer first, then tables, plots, every run, and how to repeat it."""
+"""The page of a study: its answer first, then tables, figures, every run, and how to repeat it."""
 
-import re
 from collections.abc import Sequence
-from dataclasses import replace
+from html import escape
 from pathlib import Path
 
-import matplotlib as mpl
-from jinja2 import Environment
 from matplotlib import ticker
 
-from pvvae import formats
-from pvvae.files import write_json, write_text
-from pvvae.workflows.pages.html_shell import Section, shell
-from pvvae.workflows.pages.svg import INK, STYLE, scale, stand_in, svg_of
-from pvvae.workflows.report.tables.formats import (
-    bullets,
-    code_block,
-    html_table,
-    latex_table,
-    markdown_document,
-    markdown_escaped,
-    markdown_table,
-    paragraph,
-    printed,
-)
 from pvvae.workflows.report.tables.grid import Grid, GridCell, Line
 from pvvae.workflows.study.analysis import Analysis, analyse, control_warnings, weak_row_warnings
 from pvvae.workflows.study.answers.claims import is_seen
 from pvvae.workflows.study.answers.learning_rates import Swept, edge_warnings
 from pvvae.workflows.study.outcomes import Outcome, arm_name
-from pvvae.workflows.study.pages.joint_law import write_law_page
+from pvvae.workflows.study.pages.document import Document, Part, write_document
+from pvvae.workflows.study.pages.drawing import Plot, drawing, finished, legend, look_of, value_axis
+from pvvae.workflows.study.pages.joint_law import answer_of_laws, write_law_page
 from pvvae.workflows.study.pages.plots import (
-    Plot,
-    added_style,
     curve_plots,
-    legend,
     paired_plots,
-    panel,
     pareto_plots,
     relation_plots,
-    write_plot_files,
 )
 from pvvae.workflows.study.pages.power_law import scaling_plots
 from pvvae.workflows.study.pages.tables import (
     changes_grids,
+    costs_grid,
+    further_grids,
     means_grid,
     plain_analysis,
     runs_csv,
     runs_grid,
 )
+from pvvae.workflows.study.scaling.joint_law_analysis import analyse_law
+from pvvae.workflows.study.scaling.power_law_sentences import identified
 from pvvae.workflows.study.spec.law_study import LawStudy
 from pvvae.workflows.study.spec.study import Study
 from pvvae.workflows.study.statistics.effects import POWER
@@ -68,7 +51,7 @@ def sweeps_grid(analysis: Analysis) -> Grid | None:
     """A table with one row for each sweep; None if the study has none."""
     if not analysis.sweeps:
         return None
-    titles = ("Cell", "Stage", "Score at each rate", "Steps", "Chosen rate")
+    titles = ("Row", "Stage", "Score at each rate", "Steps", "Chosen rate")
     lines = [
         Line(
             entries=(
@@ -82,7 +65,6 @@ def sweeps_grid(analysis: Analysis) -> Grid | None:
         for one in analysis.sweeps
     ]
     return Grid(
-        title="Learning rates",
         head=Line(entries=tuple(GridCell(text=title) for title in titles)),
         lines=tuple(lines),
         num_labels=3,
@@ -109,72 +91,51 @@ def sweep_plots(analysis: Analysis) -> list[Plot]:
 
 def _plot(analysis: Analysis, sweeps: Sequence[Swept]) -> Plot:
     stage, measure = sweeps[0].stage, sweeps[0].choice.measure
-    name, values = f"sweep-{stage}", []
-    with mpl.rc_context(STYLE | {"svg.hashsalt": name}):
-        figure, axes = panel()
-        for one in sweeps:
+    name, label, values = f"sweep-{stage}", SWEEP_MEASURES[measure][0], []
+    series = [(one.cell, look_of(_colour(analysis, one))) for one in sweeps]
+    with drawing(name, x="learning rate", y=label) as axes:
+        for one, (_, look) in zip(sweeps, series, strict=True):
             pairs = zip(one.choice.rates, one.choice.scores, strict=True)
             scores = {rate: score for rate, score in pairs if score is not None}
             values += list(scores.values())
-            ink, best = stand_in(_colour(analysis, one)), one.choice.rate
-            axes.plot(list(scores), list(scores.values()), "o-", color=ink, markersize=3)
-            axes.plot([best], [scores[best]], "o", color=ink, markersize=9, markerfacecolor="none")
+            axes.plot(list(scores), list(scores.values()), **look)
+            best = [one.choice.rate], [scores[one.choice.rate]]
+            axes.plot(*best, "o", color=look["color"], markersize=9, markerfacecolor="none")
         rates = sorted({rate for one in sweeps for rate in one.choice.rates})
-        shown = rates[:: 1 + (len(rates) - 1) // 6]
+        shown = rates[:: 1 + (len(rates) - 1) // 5]
         axes.set_xscale("log")
-        axes.set_xticks(shown, [f"{rate:.3g}" for rate in shown])
+        axes.set_xticks(shown, [f"{rate:.2g}" for rate in shown])
         axes.xaxis.set_minor_locator(ticker.NullLocator())
-        axes.set_xlabel("learning rate", color=INK, labelpad=2)
-        scale(axes, values, log=False)
-        legend(axes, [(one.cell, _colour(analysis, one), "-") for one in sweeps])
-        title = f"{SWEEP_MEASURES[measure][0]} in stage {stage}"
-        return Plot(name=name, title=title, svg=svg_of(figure, name), marks="ring: chosen rate")
+        value_axis(axes, values)
+        legend(axes, series)
+        return finished(axes, name, title=f"{label} in stage {stage}", marks="ring: chosen rate")
 
 
 # --- The page
 
+MEANS_OF_CURVES = "Each line is the mean over seeds, and its band is the 95% interval."
 REMARKS = {
-    "means": "Means over seeds with Student's 95% interval; in brackets, where all seeds share a "
-    "run, its interval over clips. What a cell lacks is said below the table; failed and stale "
-    "runs are in no mean.",
-    "changes": "Runs paired by seed: the mean change, Student's 95% interval over seeds, and how "
-    "many seeds change that way. Bold where the interval excludes no change, unless the study "
-    "cannot tell.",
-    "law": "Dots are runs; law and band are fitted to all seeds of a curve. Where no law is "
-    "identified, a dotted line joins the means. A dashed line is the same network at step 0.",
-    "pareto": "Means of arms. Filled: no other arm is at once as good and as cheap.",
-    "relation": "Dots are runs; the line is fitted to all of them, the band is its 95% "
+    "changes": "Runs are paired by seed. Each entry gives the mean change, its 95% interval, and "
+    "how many seeds change in that direction. It is bold if the interval excludes zero and the "
+    "measure has passed its controls.",
+    "law": "Large marks are means over seeds, and small dots are runs. A smooth line is a fitted "
+    "law with its 90% interval. Other lines join the means, and their bands are 95% intervals.",
+    "sizes": "Large marks are means over seeds, small dots are runs, and bands are 95% intervals.",
+    "pareto": "Each mark is the mean of a row, with its 95% interval. It is filled if no other row "
+    "is both as good and as cheap.",
+    "relation": "Each mark is a run. The line is fitted to all runs, and the band is its 95% "
     "interval over seeds.",
-    "curves": "A line a seed. Over cost, a cell's whole cost is spread evenly over the steps.",
-    "hours": "A line a seed. Hours are those of the measured run's own training steps up to each "
-    "look, times its processes. FLOPs are a cell's whole ones, spread evenly over the steps.",
-    "budget": "A line a seed. FLOPs and hours are those of the measured stage's own training "
-    "steps. FLOPs are spread evenly over them; hours are measured, times the run's processes.",
-    "sweeps": "One short run at each rate, on nine tenths of the training videos, scored on the "
-    "other tenth. All seeds then take the best rate.",
-    "paired": "Dots are runs, thin lines join those of a seed. Upright marks are means; the tint "
-    "is their 95% interval. Crosses are the same runs at step 0.",
+    "curves": "A row's whole cost is spread evenly over its steps.",
+    "hours": "The hours are those of the measured run's own training steps, multiplied by its "
+    "processes. A row's whole FLOPs are spread evenly over its steps.",
+    "budget": "The FLOPs and hours are those of the measured stage's own training steps. The FLOPs "
+    "are spread evenly over them, and the hours are multiplied by the run's processes.",
+    "sweeps": "Each rate has one run, which trains on nine tenths of the training videos and is "
+    "scored on the rest. All seeds then use the best rate.",
+    "paired": "Each dot is a run, and thin lines join the runs of one seed. An upright mark is the "
+    "mean, and its band is the 95% interval.",
 }
-"""The explanation below the heading of each section."""
-
-HEADER = """<div class="lead">{% if analysis.opening %}<ul class="answers">
-{% for sentence in analysis.opening %}<li>{{ sentence | printed | safe }}</li>{% endfor %}</ul>
-{% endif %}{{ plot | safe }}{% if analysis.study.note %}
-<p>{{ analysis.study.note | printed | safe }}</p>{% endif %}</div>
-{% for warning in warnings %}<p class="notice">{{ warning | printed | safe }}</p>{% endfor %}
-<p class="{{ 'caption' if analysis.whole else 'notice' }}">{{ analysis.standing }}</p>"""
-RUNS = """{% macro fold(outcome) %}<details><summary>{{ outcome.arm | arm }}
-<small>seed {{ outcome.seed }}</small></summary><pre class="time">{{ outcome | details }}</pre>
-</details>{% endmacro %}{{ table | safe }}
-{% if analysis.command %}<h3>Make it again</h3><pre>{{ analysis.command }}</pre>{% endif %}
-<h3>Run folders</h3>{% for outcome in outcomes %}{{ fold(outcome) }}{% endfor %}
-{% if analysis.foreign %}<h3>Not of this study, and left out</h3>{% endif %}
-{% for outcome in analysis.foreign %}{{ fold(outcome) }}{% endfor %}"""
-PLOTS = """<div class="grid plots {{ look }}">{% for plot in plots %}<figure class="plot">
-<figcaption>{{ plot.title }}</figcaption>{{ plot.svg | safe }}</figure>{% endfor %}</div>"""
-CAPTIONS = (
-    """{% for text in sentences %}<p class="caption">{{ text | printed | safe }}</p>{% endfor %}"""
-)
+"""How to read each kind of table and figure."""
 
 
 def remarks(analysis: Analysis) -> list[str]:
@@ -183,9 +144,9 @@ def remarks(analysis: Analysis) -> list[str]:
     found = []
     if 1 < seeds < 10:
         found.append(
-            f"Intervals of {seeds} seeds take differences for normal, which {seeds} cannot show; a "
-            f"sign test of {seeds} that agree has p = {2.0 ** (1 - seeds):.2g}. The percentile "
-            "bootstrap, in study.json, is narrower and covers less than it says."
+            f"The intervals assume normal differences, which {seeds} seeds cannot confirm. If all "
+            f"{seeds} agree, a sign test gives p = {2.0 ** (1 - seeds):.2g}. The file study.json "
+            "also has bootstrap intervals, which are too narrow with so few seeds."
         )
     judged = [claim for claim in analysis.claims if claim.verdict != "open"]
     related = analysis.related if analysis.concludes(analysis.study.answer.y) else None
@@ -194,14 +155,23 @@ def remarks(analysis: Analysis) -> list[str]:
         relation and not is_seen(relation)
     ):
         found.append(
-            f"The effect that could have been found is the smallest that {POWER:.0%} of such "
-            "studies would show, given the spread over seeds."
+            f"The effect that the runs could have shown is the smallest that {POWER:.0%} of such "
+            "studies would detect, given the spread over seeds."
         )
     if len(judged) > 1 and not analysis.doubts:
-        found.append(
-            f"{len(judged)} claims at 95% each: by chance alone one in twenty would be seen."
-        )
+        found.append(f"The intervals are not corrected for making {len(judged)} comparisons.")
     return found
+
+
+def answer_of(study: Study, outcomes: Sequence[Outcome]) -> list[str]:
+    """The answer of any study in at most three sentences, as its page opens with them.
+
+    Raises:
+        ConfigError: if a forecast's file is damaged.
+    """
+    if isinstance(study, LawStudy):
+        return answer_of_laws(study, [analyse_law(study, one, outcomes) for one in study.designs])
+    return analyse(study, outcomes).opening
 
 
 def write_study_page(
@@ -209,10 +179,10 @@ def write_study_page(
 ) -> Path:
     """Write the page of a study, finished or not, and return its path.
 
-    Beside ``index.html`` are ``study.md`` (the same without plots), ``study.json`` (everything
-    that was computed), ``study.tex`` (the tables), ``runs.csv`` and ``plots/*.svg``. The same
-    outcomes, in any order, give the same files, byte for byte; times of runs are in elements of
-    class ``time``.
+    Beside ``index.html`` are ``study.md`` (the same with only the first figure), ``study.json``
+    (everything that was computed), ``study.tex`` (the tables), ``runs.csv``, and in ``plots`` each
+    figure as SVG and PDF. The same outcomes, in any order, give the same files, byte for byte;
+    times of runs are in elements of class ``time``.
 
     Args:
         study: the study, with the seeds that were asked for.
@@ -226,91 +196,91 @@ def write_study_page(
     if isinstance(study, LawStudy):
         return write_law_page(study, outcomes, folder, command=command)
     analysis = analyse(study, outcomes, command=command)
-    plots = {
-        "law": scaling_plots(analysis),
-        "pareto": pareto_plots(analysis),
-        "relation": relation_plots(analysis),
-        "curves": curve_plots(analysis),
-        "sweeps": sweep_plots(analysis),
-        "paired": paired_plots(analysis),
-    }
-    write_plot_files(plots, folder)
-    write_json(folder / "study.json", plain_analysis(analysis) | formats.stamp())
-    write_text(folder / "runs.csv", runs_csv(analysis))
-    write_text(folder / "study.md", markdown_page(analysis))
-    write_text(folder / "study.tex", _latex(analysis))
-    write_text(folder / "index.html", _page(analysis, plots))
-    return folder / "index.html"
+    parts = _parts(analysis)
+    plot, caption = _first_plot(analysis, parts)
+    document = Document(
+        title=study.title,
+        answer=analysis.opening,
+        plot=plot,
+        caption=caption,
+        table=means_grid(analysis),
+        standing=analysis.standing,
+        is_whole=analysis.whole,
+        warnings=[
+            *edge_warnings(analysis.sweeps),
+            *weak_row_warnings(analysis),
+            *control_warnings(analysis),
+        ],
+        note=study.note,
+        parts=parts,
+        colours=max(analysis.num_colours, len(analysis.full_size)),
+        plain=plain_analysis(analysis),
+        csv=runs_csv(analysis),
+    )
+    return write_document(document, folder)
 
 
-def _page(analysis: Analysis, plots: dict[str, list[Plot]]) -> str:
-    study = analysis.study
-    first = _first_plot(analysis, plots)
-    plots = {key: [plot for plot in row if plot not in first] for key, row in plots.items()}
-    sweeps = sweeps_grid(analysis)
-    ranks = study.answer.kind == "benchmark" and analysis.concludes(study.answer.y)
-    sections = [
-        Section(
-            key="table",
-            head="Leaderboard" if ranks else "Table",
-            lead=REMARKS["means"],
-            body=_grid(means_grid(analysis)) + _listed(remarks(analysis)),
-        ),
-        Section(key="details", head="Details", body=_listed(analysis.details)),
-        Section(
+def _parts(analysis: Analysis) -> list[Part]:
+    has_law = analysis.laws is not None and any(map(identified, analysis.laws.found.values()))
+    sweeps, costs = sweeps_grid(analysis), costs_grid(analysis)
+    outcomes = [one for cell in analysis.cells for _, one in sorted(cell.outcomes.items())]
+    return [
+        Part(key="details", head="Details", sentences=[*analysis.details, *remarks(analysis)]),
+        Part(
             key="law",
             head="Scaling",
-            lead=REMARKS["law"],
-            body=_row(plots["law"], "thirds"),
+            lead=REMARKS["law" if has_law else "sizes"],
+            plots=scaling_plots(analysis),
         ),
-        Section(
-            key="pareto",
-            head="Quality against cost",
-            lead=REMARKS["pareto"],
-            body=_row(plots["pareto"], "halves"),
+        Part(
+            key="table", head="Further measures", grids=further_grids(analysis), is_for_papers=True
         ),
-        Section(
-            key="relation",
-            head="Relation",
-            lead=REMARKS["relation"],
-            body=_row(plots["relation"], "halves"),
-        ),
-        Section(
-            key="curves",
-            head="Convergence",
-            lead=_about_curves(analysis),
-            body=_row(plots["curves"], "halves"),
-        ),
-        Section(
-            key="sweeps",
-            head="Learning rates",
-            lead=REMARKS["sweeps"],
-            body=_grid(sweeps) + _row(plots["sweeps"], "halves") if sweeps is not None else "",
-        ),
-        Section(
+        Part(key="costs", head="Costs and data", grids=[costs] if costs else []),
+        Part(
             key="changes",
             head="Changes",
             lead=REMARKS["changes"],
-            body="".join(map(_grid, changes_grids(analysis))),
+            grids=changes_grids(analysis),
+            is_for_papers=True,
         ),
-        Section(
-            key="paired",
-            head="By seed",
-            lead=REMARKS["paired"],
-            body=_row(plots["paired"], "halves"),
+        Part(
+            key="pareto",
+            head="Quality against cost",
+            lead=REMARKS["pareto"],
+            plots=pareto_plots(analysis),
         ),
-        Section(key="runs", head="Runs", body=_runs(analysis)),
+        Part(
+            key="relation",
+            head="Relation",
+            lead=REMARKS["relation"],
+            plots=relation_plots(analysis),
+        ),
+        Part(
+            key="curves",
+            head="Convergence",
+            lead=f"{MEANS_OF_CURVES} {_about_costs(analysis)}",
+            plots=curve_plots(analysis),
+        ),
+        Part(
+            key="sweeps",
+            head="Learning rates",
+            lead=REMARKS["sweeps"],
+            grids=[sweeps] if sweeps else [],
+            plots=sweep_plots(analysis),
+        ),
+        Part(key="paired", head="By seed", lead=REMARKS["paired"], plots=paired_plots(analysis)),
+        Part(
+            key="runs",
+            head="Runs",
+            grids=[runs_grid(analysis)],
+            html=_folds("Run folders", outcomes)
+            + _folds("Not of this study, and left out", analysis.foreign),
+        ),
+        Part(key="again", head="Make it again", commands=list(filter(None, [analysis.command]))),
     ]
-    return shell(
-        sections,
-        title=study.title,
-        over="Study",
-        heading=study.title,
-        header=_header(analysis, first),
-    )
 
 
-def _about_curves(analysis: Analysis) -> str:
+def _about_costs(analysis: Analysis) -> str:
     """The remark that says which costs the curves are drawn over."""
     if not any(time_of_curves(analysis.cells, m) in HOURS for m in analysis.study.columns):
         return REMARKS["curves"]
@@ -318,86 +288,35 @@ def _about_curves(analysis: Analysis) -> str:
     return REMARKS["budget" if has_budget else "hours"]
 
 
-def _first_plot(analysis: Analysis, plots: dict[str, list[Plot]]) -> list[Plot]:
-    """The one plot of a study's summary; none without a summary, or before the first outcome."""
-    answer = analysis.study.answer
-    paired = [plot for plot in plots["paired"] if plot.name == f"paired-{answer.y}"]
-    paired = [replace(p, title=f"{p.title}: dots are seeds, crosses step 0") for p in paired]
-    return [*plots["law"], *plots["relation"], *paired][:1] if answer.summary else []
+def _first_plot(analysis: Analysis, parts: Sequence[Part]) -> tuple[Plot | None, str]:
+    """The figure that shows the study's answer best, and its caption; None before any result."""
+    answer, y = analysis.study.answer, analysis.main_measure.name
+    wanted = {
+        "scaling": "scaling-law",
+        "correlation": "relation",
+        "pareto": "pareto-",
+        "curves": f"curves-{y}-steps",
+    }.get("curves" if answer.steps else answer.kind)
+    plots = [(plot, part) for part in parts for plot in part.plots]
+    found = [pair for pair in plots if wanted and pair[0].name.startswith(wanted)]
+    found += [pair for pair in plots if pair[0].name == f"paired-{y}"]
+    if not found:
+        return None, ""
+    plot, part = found[0]
+    return plot, MEANS_OF_CURVES if part.key == "curves" else part.lead
 
 
-def _warnings(analysis: Analysis) -> list[str]:
-    return [
-        *edge_warnings(analysis.sweeps),
-        *weak_row_warnings(analysis),
-        *control_warnings(analysis),
-    ]
-
-
-def _header(analysis: Analysis, first: Sequence[Plot]) -> str:
-    header = _html(HEADER, analysis=analysis, plot=_row(first, "one"), warnings=_warnings(analysis))
-    return added_style(analysis.num_colours) + header
-
-
-def _runs(analysis: Analysis) -> str:
-    outcomes = [one for cell in analysis.cells for _, one in sorted(cell.outcomes.items())]
-    table = _grid(runs_grid(analysis))
-    return _html(RUNS, analysis=analysis, table=table, outcomes=outcomes)
+def _folds(head: str, outcomes: Sequence[Outcome]) -> str:
+    """HTML in which each outcome unfolds to its run folders and amounts."""
+    folds = "".join(
+        f"<details><summary>{escape(arm_name(one.arm))} <small>seed {one.seed}</small></summary>"
+        f'<pre class="time">{escape(_details(one))}</pre></details>'
+        for one in outcomes
+    )
+    return f"<h3>{head}</h3>{folds}" if folds else ""
 
 
 def _details(outcome: Outcome) -> str:
     lines = [f"{stage}: {folder}" for stage, folder in outcome.runs.items()]
     lines += [f"{name} = {value:g}" for name, value in {**outcome.data, **outcome.costs}.items()]
     return "\n".join([*lines, *filter(None, (outcome.failed, outcome.stale))])
-
-
-def _row(plots: Sequence[Plot], look: str) -> str:
-    return _html(PLOTS, plots=plots, look=look) if plots else ""
-
-
-def _html(template: str, **values: object) -> str:
-    pages = Environment(autoescape=True)
-    pages.filters.update(printed=printed, details=_details, arm=arm_name)
-    return pages.from_string(template.replace("\n", "")).render(values)
-
-
-def _grid(grid: Grid) -> str:
-    return html_table(grid, look=["upright"])
-
-
-def _listed(sentences: Sequence[str]) -> str:
-    return _html(CAPTIONS, sentences=sentences)
-
-
-def _latex(analysis: Analysis) -> str:
-    """The tables of means and of changes, each with the remark that explains its intervals."""
-    title, caveats = analysis.study.title, () if analysis.whole else (analysis.standing,)
-    grids = [replace(means_grid(analysis), title=title, remarks=(REMARKS["means"], *caveats))]
-    grids += [
-        replace(grid, title=f"Changes {grid.head.entries[0].text}", remarks=(REMARKS["changes"],))
-        for grid in changes_grids(analysis)
-    ]
-    return "\n".join(map(latex_table, grids))
-
-
-def markdown_page(analysis: Analysis) -> str:
-    """The study's page as Markdown: its findings, tables, runs and the command to repeat it."""
-    study = analysis.study
-    title = re.sub(r"#(?=#*$)", r"\\#", markdown_escaped(study.title))
-    note = "\n".join(map(paragraph, study.note.splitlines()))
-    opening = bullets(analysis.opening)
-    answer_first = study.answer.summary or analysis.doubts
-    parts = [f"# {title}", *((opening, note) if answer_first else (note, opening))]
-    parts += map(paragraph, _warnings(analysis))
-    parts += [markdown_escaped(analysis.standing), "## Table", REMARKS["means"]]
-    parts += [markdown_table(means_grid(analysis)), *map(markdown_escaped, remarks(analysis))]
-    if analysis.details:
-        parts += ["## Details", bullets(analysis.details)]
-    if (sweeps := sweeps_grid(analysis)) is not None:
-        parts += ["## Learning rates", REMARKS["sweeps"], markdown_table(sweeps)]
-    if changes := changes_grids(analysis):
-        parts += ["## Changes", REMARKS["changes"], *map(markdown_table, changes)]
-    parts += ["## Runs", markdown_table(runs_grid(analysis))]
-    if analysis.command:
-        parts.append(code_block(analysis.command, "sh"))
-    return markdown_document(parts)

@@ -1,124 +1,180 @@
-"""Plots of a scaling law: fit with band, residuals, and distance to its floor."""
+"""The figures of a scaling study: its laws and forecasts, its other measures, and their gains."""
 
-from collections.abc import Callable, Mapping, Sequence
-from statistics import fmean
+import math
+from collections.abc import Mapping, Sequence
 from typing import Any
 
-import matplotlib as mpl
 import numpy as np
-from matplotlib.figure import Figure
 
-from pvvae.workflows.pages.svg import INK, STYLE, stand_in, svg_of
 from pvvae.workflows.study.analysis import Analysis
-from pvvae.workflows.study.answers.doubts import sized_cells, step_zero
-from pvvae.workflows.study.pages.plots import Plot, legend, loss_ticks, size_axis
-from pvvae.workflows.study.scaling.power_law import Observation, sample_of
+from pvvae.workflows.study.answers.doubts import sized_cells
+from pvvae.workflows.study.outcomes import size_name
+from pvvae.workflows.study.pages.drawing import (
+    GREY,
+    INK,
+    Look,
+    Plot,
+    axis_label,
+    band,
+    drawing,
+    finished,
+    legend,
+    look_of,
+    means_with_band,
+    size_axis,
+    value_axis,
+)
+from pvvae.workflows.study.scaling.curves import Gain
+from pvvae.workflows.study.scaling.power_law import residuals, sample_of
 from pvvae.workflows.study.scaling.power_law_analysis import Scaling
 from pvvae.workflows.study.scaling.power_law_sentences import identified
+from pvvae.workflows.study.scaling.stored_forecasts import SizeForecast
+from pvvae.workflows.study.spec.entries import Measure
 
-SIZE = (3.7, 2.9)
-"""The width and height of a plot in inches. Ours: three fit side by side on the page."""
-ScalingByCurve = Mapping[str, Scaling]
+FORECAST = {
+    "color": INK,
+    "marker": "*",
+    "markersize": 7,
+    "markerfacecolor": "none",
+    "linestyle": "",
+}
+"""The look of a forecast."""
 
 
 def scaling_plots(analysis: Analysis) -> list[Plot]:
-    """Plot the fit, residuals and loss above the floor; without a law, only runs and means."""
-    if analysis.laws is None or not analysis.laws.found:
+    """Plot each measure over the size, beginning with the laws; then the gain, and the fits."""
+    if analysis.laws is None:
         return []
-    label, found = analysis.study.drawn.label, analysis.laws.found
-    laws = {name: law for name, law in found.items() if identified(law)}
-    if not laws:
-        return [_plot("law", label, analysis, found, _law, log=True)]
-    return [
-        _plot("law", f"{label}, and the law's 90% band", analysis, found, _law, log=True),
-        _plot("residuals", "What the law misses (%)", analysis, laws, _misses, log=False),
-        _plot("excess", f"{label} above the floor", analysis, laws, _excess, log=True),
-    ]
-
-
-def _plot(
-    name: str,
-    title: str,
-    analysis: Analysis,
-    found: ScalingByCurve,
-    panel: Callable[[Any, Scaling, str], Sequence[float]],
-    *,
-    log: bool,
-) -> Plot:
-    with mpl.rc_context(STYLE | {"svg.hashsalt": name}):
-        figure = Figure(figsize=SIZE)
-        axes = figure.add_axes((0.15, 0.15, 0.82, 0.81))
-        values: list[float] = []
-        for curve, law in found.items():
-            values += panel(axes, law, stand_in(analysis.colour_of_curve(curve)))
-        named: list[tuple[str, int | None, str]]
-        named = [(curve, analysis.colour_of_curve(curve), "-") for curve in found]
-        if panel is _law:
-            starts = [_step_zero(axes, analysis, curve) for curve in found]
-            values += [value for curve in starts for value in curve]
-            named += [("step 0", None, "--")] if any(starts) else []
-        legend(axes, named)
-        sizes = sorted({size for law in found.values() for size in law.sizes})
-        size_axis(axes, sizes, analysis.study.answer.x)
-        _ticks(axes, values, log=log)
-        lines = ("line: the law" if identified(law) else "dotted: trend" for law in found.values())
-        marks = "; ".join(["dot: a run", *dict.fromkeys(lines)])
-        return Plot(name=f"scaling-{name}", title=title, svg=svg_of(figure, name), marks=marks)
-
-
-def _step_zero(axes: Any, analysis: Analysis, curve: str) -> list[float]:
-    """Draw the mean loss of each size at step 0, where it is known, and return those losses."""
     study = analysis.study
-    points = {
-        size: fmean(starts.values())
-        for size, cell in sized_cells(curve, study, analysis.cells)
-        if (starts := step_zero(cell, study.drawn))
-    }
-    colour = stand_in(analysis.colour_of_curve(curve))
-    axes.plot(list(points), list(points.values()), "--", color=colour, linewidth=1.0)
-    return list(points.values())
+    plots = [_over_sizes(analysis, one) for one in dict.fromkeys((study.drawn, *study.scores))]
+    plots[1:1] = [_gain(analysis, g) for g in analysis.laws.gains if g.measure == study.answer.y]
+    if laws := {name: law for name, law in analysis.laws.found.items() if identified(law)}:
+        plots += [_misses(analysis, laws), _excess(analysis, laws)]
+    return [plot for plot in plots if plot is not None]
 
 
-def _ticks(axes: Any, values: Sequence[float], *, log: bool) -> None:
-    log = log and bool(values)
-    if log:  # even over a narrow range, because a power law is a straight line on this scale
-        axes.set_yscale("log")
-    loss_ticks(axes, wide=log and max(values) > 4 * min(values))
+def _size_label(analysis: Analysis) -> str:
+    x = analysis.study.answer.x
+    return f"{size_name(x)} seen" if x in ("videos", "unique_samples") else size_name(x)
 
 
-def _law(axes: Any, law: Scaling, colour: str) -> list[float]:
-    if identified(law):
-        if law.band:
-            sizes, low, high = zip(*law.band, strict=True)
-            axes.fill_between(sizes, low, high, color=colour, alpha=0.16, linewidth=0)
-        line = np.geomspace(law.sizes[0], law.sizes[-1], 60)
-        axes.plot(line, [law.at(size) for size in line], color=colour, linewidth=1.4)
-    else:
-        sample = sample_of(law.observations)
-        axes.plot(sample.sizes, sample.middle, color=colour, linewidth=1.0, linestyle=":")
-    losses = [run.loss for run in law.observations]
-    _dots(axes, law.observations, losses, colour)
-    return losses
+def _looks(analysis: Analysis) -> dict[str, Look]:
+    """The look of each curve."""
+    names = dict.fromkeys(analysis.study.answer.curve_of(cell.arm) for cell in analysis.cells)
+    return {name: look_of(analysis.colour_of_curve(name)) for name in names if name is not None}
 
 
-def _misses(axes: Any, law: Scaling, colour: str) -> list[float]:
-    axes.axhline(0.0, color=INK, linewidth=0.8)
-    shares = [100.0 * (run.loss / law.at(run.size) - 1.0) for run in law.observations]
-    _dots(axes, law.observations, shares, colour)
-    return shares
+def _named(looks: Mapping[str, Look]) -> list[tuple[str, Look]]:
+    """The entries of a legend; a study's only curve needs none."""
+    return list(looks.items()) if len(looks) > 1 else []
 
 
-def _excess(axes: Any, law: Scaling, colour: str) -> list[float]:
-    """Draw and return the losses minus the floor; a log axis cannot show runs below the floor."""
-    above = [run for run in law.observations if run.loss > law.floor]
-    excess = [run.loss - law.floor for run in above]
-    if law.scale > 0:
-        line = np.geomspace(law.sizes[0], law.sizes[-1], 60)
-        axes.plot(line, [law.at(x) - law.floor for x in line], color=colour, linewidth=1.4)
-    _dots(axes, above, excess, colour)
-    return excess
+def _over_sizes(analysis: Analysis, measure: Measure) -> Plot | None:
+    """A measure's means over the size. That of the laws also has them and their forecasts."""
+    assert analysis.laws is not None
+    study, looks = analysis.study, _looks(analysis)
+    curves = {name: sized_cells(name, study, analysis.cells, measure=measure) for name in looks}
+    if not any(curves.values()):
+        return None
+    is_main, label = measure.name == study.answer.y, axis_label(measure)
+    laws = {name: law for name, law in analysis.laws.found.items() if is_main and identified(law)}
+    forecasts = [test.forecast for test in analysis.laws.forecasts if is_main]
+    name = "scaling-law" if is_main else f"sizes-{measure.name}"
+    with drawing(name, x=_size_label(analysis), y=label) as axes:
+        values: list[float] = []
+        for curve, rows in ((curve, rows) for curve, rows in curves.items() if rows):
+            sizes = [size for size, _ in rows]
+            seeds = [list(cell.values(measure.name).values()) for _, cell in rows]
+            _runs(axes, sizes, seeds, looks[curve])
+            if curve in laws:
+                _law(axes, laws[curve], looks[curve])
+                axes.plot(sizes, list(map(np.mean, seeds)), **looks[curve] | {"linestyle": ""})
+            else:
+                means_with_band(axes, sizes, seeds, looks[curve])
+            values += [value for one in seeds for value in one]
+        for forecast in forecasts:
+            values += _forecast(axes, forecast, looks[forecast.curve])
+        places = [size for rows in curves.values() for size, _ in rows]
+        size_axis(axes, places + [forecast.seen for forecast in forecasts])
+        value_axis(axes, values, log=bool(laws))
+        legend(axes, _named(looks) + [("Forecast", FORECAST)] * bool(forecasts))
+        marks = "line: the law; band: its 90% interval" if laws else "band: 95% interval"
+        title = f"{label} over the {size_name(study.answer.x)}"
+        return finished(axes, name, title=title, marks=f"dot: mean, among its runs; {marks}")
 
 
-def _dots(axes: Any, runs: Sequence[Observation], values: Sequence[float], colour: str) -> None:
-    sizes = [run.size for run in runs]
-    axes.plot(sizes, values, "o", color=colour, markersize=4, markeredgewidth=0, alpha=0.85)
+def _runs(axes: Any, sizes: Sequence[float], seeds: Sequence[Sequence[float]], look: Look) -> None:
+    points = [(size, value) for size, one in zip(sizes, seeds, strict=True) for value in one]
+    xs, ys = zip(*points, strict=True)
+    axes.plot(xs, ys, "o", color=look["color"], markersize=2.2, markeredgewidth=0, alpha=0.5)
+
+
+def _law(axes: Any, law: Scaling, look: Look) -> None:
+    if law.band:
+        band(axes, [size for size, *_ in law.band], [ends for _, *ends in law.band], look)
+    line = _line(law)
+    axes.plot(line, [law.at(size) for size in line], **look | {"marker": ""})
+
+
+def _line(law: Scaling) -> list[float]:
+    """Sizes at which a law is drawn: over the range that it was fitted to."""
+    sizes: list[float] = np.geomspace(law.smallest, law.fitted[-1].size, 60).tolist()
+    return sizes
+
+
+def _forecast(axes: Any, forecast: SizeForecast, look: Look) -> list[float]:
+    """Draw a forecast with its interval, and return the losses that the axis should hold."""
+    loss = forecast.loss
+    ends = [loss.low, loss.high] if math.isfinite(loss.high) else []
+    axes.plot([forecast.seen] * len(ends), ends, "_-", color=look["color"], linewidth=0.7)
+    axes.plot([forecast.seen], [loss.value], markeredgewidth=0.7, zorder=3, **FORECAST)
+    return [loss.value, *(end for end in ends if 0.5 < end / loss.value < 2)]
+
+
+def _gain(analysis: Analysis, gain: Gain) -> Plot:
+    measure, look = analysis.study.drawn, _looks(analysis)[gain.curve]
+    factor, unit = (100.0, "%") if gain.trend.relative else (1.0, measure.unit)
+    y = f"change in {measure.label}" + (f" ({unit})" if unit else "")
+    with drawing("scaling-gain", x=_size_label(analysis), y=y) as axes:
+        axes.axhline(0.0, color=GREY, linewidth=0.8)
+        ends = [one.interval or (one.change, one.change) for one in gain.effects]
+        band(axes, gain.sizes, np.multiply(factor, ends).tolist(), look)
+        seeds = [[factor * change for change in one.changes] for one in gain.effects]
+        _runs(axes, gain.sizes, seeds, look)
+        axes.plot(gain.sizes, [factor * one.change for one in gain.effects], **look)
+        size_axis(axes, gain.sizes)
+        value_axis(axes, [0.0, *(value for one in seeds for value in one)])
+        title = f"{gain.curve} compared with {gain.against}"
+        marks = "dot: mean, among its seeds; band: 95% interval"
+        return finished(axes, "scaling-gain", title=title, marks=marks)
+
+
+def _misses(analysis: Analysis, laws: Mapping[str, Scaling]) -> Plot:
+    name, looks, values = "scaling-residuals", _looks(analysis), [0.0]
+    with drawing(name, x=_size_label(analysis), y="mean above the law (%)") as axes:
+        axes.axhline(0.0, color=GREY, linewidth=0.8)
+        for curve, law in laws.items():
+            sample = sample_of(law.fitted)
+            axes.plot(sample.sizes, shares := 100 * residuals(sample, sample.law()), **looks[curve])
+            values += shares.tolist()
+        size_axis(axes, {run.size for law in laws.values() for run in law.fitted})
+        value_axis(axes, values)
+        legend(axes, [(curve, look) for curve, look in _named(looks) if curve in laws])
+        return finished(axes, name, title="The errors of the law")
+
+
+def _excess(analysis: Analysis, laws: Mapping[str, Scaling]) -> Plot:
+    """The losses minus the floor, where a law is straight. Runs below the floor are not shown."""
+    name, looks, values = "scaling-excess", _looks(analysis), []
+    y = f"{axis_label(analysis.study.drawn)} above the floor"
+    with drawing(name, x=_size_label(analysis), y=y) as axes:
+        for curve, law in laws.items():
+            line, above = _line(law), [run for run in law.fitted if run.loss > law.floor]
+            axes.plot(line, [law.at(x) - law.floor for x in line], **looks[curve] | {"marker": ""})
+            excess = [run.loss - law.floor for run in above]
+            axes.plot([run.size for run in above], excess, **looks[curve] | {"linestyle": ""})
+            values += excess
+        size_axis(axes, {run.size for law in laws.values() for run in law.fitted})
+        value_axis(axes, values, log=True)
+        legend(axes, [(curve, look) for curve, look in _named(looks) if curve in laws])
+        return finished(axes, name, title=y, marks="dot: a run; line: the law")

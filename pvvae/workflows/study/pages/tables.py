@@ -3,6 +3,7 @@
 import math
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import asdict, replace
+from statistics import fmean
 from typing import Any
 
 import numpy as np
@@ -14,8 +15,10 @@ from pvvae.workflows.study.analysis import Analysis, measured_controls
 from pvvae.workflows.study.answers.claims import amount, compared_cells, ends_of, pooled_effect
 from pvvae.workflows.study.answers.cost_comparison import COSTS, shown, title
 from pvvae.workflows.study.answers.doubts import step_zero
+from pvvae.workflows.study.answers.wording import capitalised, decimals
 from pvvae.workflows.study.cells import Condition, cell_of
-from pvvae.workflows.study.outcomes import Outcome, arm_name, plain_outcome
+from pvvae.workflows.study.outcomes import Outcome, arm_name, plain_outcome, size_name
+from pvvae.workflows.study.scaling.power_law import seen_size
 from pvvae.workflows.study.spec.entries import ClaimEntry, Measure, ValueReference
 from pvvae.workflows.study.statistics.effects import mean_with_interval
 
@@ -23,10 +26,9 @@ Pairs = Sequence[tuple[Condition, Condition]]
 """Cells, each with the cell that it is compared with."""
 DATA = {"unique_samples": "Unique samples", "epochs": "Epochs", "steps": "Steps"}
 """Keys of outcomes that tables show, as far as they are known."""
-PAPER = (
-    "The paper's own figures, of its sizes, data and clips: their directions may be compared with "
-    "those above, their numbers may not"
-)
+PAPER = "The paper's figures come from other sizes and data, so compare only their directions"
+MOST_COLUMNS = 8
+"""The most columns of a table of means or changes. Ours: so many fit a page of a paper."""
 
 
 def data_columns(analysis: Analysis) -> dict[str, str]:
@@ -37,50 +39,114 @@ def data_columns(analysis: Analysis) -> dict[str, str]:
 def _shown(analysis: Analysis) -> list[Measure]:
     """The measures to tabulate, without optional ones that both finished runs and paper lack."""
     cells, figures = analysis.cells, analysis.study.paper.values()
+    main = [analysis.main_measure, *(claim.measure for claim in analysis.claims)]
     return [
         measure
-        for measure in analysis.study.scores
+        for measure in dict.fromkeys((*main, *analysis.study.scores))
         if not (measure.optional and any(cell.sound for cell in cells))
         or any(cell.values(measure.name) for cell in cells)
         or any(measure.name in row for row in figures)
     ]
 
 
+def _opening_measures(analysis: Analysis) -> list[Measure]:
+    """The measures of the opening table. A scaling study needs one column for its sizes."""
+    room = MOST_COLUMNS - 1 - (analysis.study.answer.kind == "scaling")
+    return [*_shown(analysis), *measured_controls(analysis)][:room]
+
+
 def means_grid(analysis: Analysis) -> Grid:
-    """The table of each arm's means over seeds, with Student's 95% interval and its step 0."""
-    study, notes = analysis.study, Footnotes()
+    """The opening table: each row's means of the most important measures."""
+    is_scaling = analysis.study.answer.kind == "scaling"
+    return _means(analysis, _opening_measures(analysis), with_sizes=is_scaling)
+
+
+def further_grids(analysis: Analysis) -> list[Grid]:
+    """The tables of the measures for which the opening table has no room."""
+    shown = _opening_measures(analysis)
+    rest = [m for m in (*_shown(analysis), *measured_controls(analysis)) if m not in shown]
+    room = MOST_COLUMNS - 1
+    return [_means(analysis, rest[at : at + room]) for at in range(0, len(rest), room)]
+
+
+def _means(analysis: Analysis, measures: Sequence[Measure], *, with_sizes: bool = False) -> Grid:
+    """Each row's means over seeds with their intervals, and below them step 0 and the paper."""
+    notes, x = Footnotes(), analysis.study.answer.x
+    places = {m.name: _places(m, analysis.cells) for m in measures}
+    blank = [GridCell(text=ABSENT)] * with_sizes
+    lines = []
+    for cell in analysis.ranked:
+        sizes = [_plain(list(filter(None, [seen_size(cell, x)])))] * with_sizes
+        means = (_mean(cell, m, places[m.name], notes) for m in measures)
+        lines.append(Line(entries=(_name(analysis, cell), *sizes, *means)))
+    starts = [_start(analysis.cells, m, places[m.name]) for m in measures]
+    paper = _paper(analysis, measures, blank)
+    if any(entry.text != ABSENT for entry in starts):
+        lines.append(Line(entries=(GridCell(text="At step 0"), *blank, *starts), grey=not paper))
+    size = GridCell(text=capitalised(size_name(x)) + " seen" * (x in ("videos", "unique_samples")))
+    head = (_corner(analysis), *[size] * with_sizes, *map(_head, measures))
+    return Grid(
+        head=Line(entries=head),
+        lines=(*lines, *paper),
+        num_labels=1,
+        references=PAPER if paper else "",
+        notes=notes.listed(),
+        remarks=(_about_means(analysis, lines),),
+    )
+
+
+def _about_means(analysis: Analysis, lines: Sequence[Line]) -> str:
+    """How to read a table of means; it explains only what the table has."""
+    seeds = max(len(cell.seeds) for cell in analysis.cells)
+    entries = [entry for line in lines for entry in line.entries[1:]]
+    said = [f"Entries are means over {seeds} seeds, with their 95% intervals."]
+    if seeds == 1:
+        said = ["Each entry comes from a single seed."]
+    if any(entry.interval.startswith("[") for entry in entries):
+        said.append("Brackets give the range over clips or timings within a single run.")
+    if any(" to " in entry.text for entry in entries):
+        said.append("Where the rows differ at step 0, their range is given.")
+    if any(o.failed or o.stale for cell in analysis.cells for o in cell.outcomes.values()):
+        said.append("Failed and stale runs are left out.")
+    if analysis.study.answer.kind == "benchmark" and analysis.concludes(analysis.study.answer.y):
+        said.append(f"The rows are ranked by their {analysis.study.drawn.label}.")
+    return " ".join(said)
+
+
+def _start(cells: Sequence[Condition], measure: Measure, places: int) -> GridCell:
+    """A measure at step 0: the range of the rows' means, or one value if they agree."""
+    means = [fmean(starts.values()) for cell in cells if (starts := step_zero(cell, measure))]
+    if not means:
+        return GridCell(text=ABSENT)
+    largest = max(map(abs, means))
+    places = min(places, decimals(largest, 3)) if largest else places
+    ends = dict.fromkeys(f"{end:z,.{places}f}" for end in (min(means), max(means)))
+    return GridCell(text=" to ".join(ends))
+
+
+def costs_grid(analysis: Analysis) -> Grid | None:
+    """The table of each row's costs and amounts of training; None if none is known."""
     unmeasured = [cost for cost in COSTS if not _is_measured(cost, analysis)]
     costs = _known(analysis.cells, unmeasured, lambda outcome: outcome.costs)
     data = _known(analysis.cells, tuple(data_columns(analysis)), lambda outcome: outcome.data)
-    controls = measured_controls(analysis)
-    columns = (*_shown(analysis), *controls)
-    places = {m.name: _places(m, analysis.cells) for m in columns}
+    if not (costs or data):
+        return None
     lines = []
     for cell in analysis.ranked:
-        entries = [GridCell(text=cell.name, colour=analysis.colour(cell))]
-        entries += [_mean(cell, m, places[m.name], notes) for m in columns]
-        entries += [_cost(cell, cost, study.costs.get(cost)) for cost in costs]
+        entries = [_cost(cell, cost, analysis.study.costs.get(cost)) for cost in costs]
         entries += [_plain(_each(cell, lambda outcome: outcome.data, key)) for key in data]
-        lines.append(Line(entries=tuple(entries)))
-        starts = [_spread(step_zero(cell, m), places[m.name]) for m in columns]
-        if any(entry.text != ABSENT for entry in starts):
-            rest = [GridCell(text=ABSENT)] * (len(costs) + len(data))
-            name = GridCell(text=f"{cell.name} at step 0")
-            lines.append(Line(entries=(name, *starts, *rest), grey=not study.paper))
-    titles = [*(title(cost) for cost in costs), *(data_columns(analysis)[key] for key in data)]
-    return Grid(
-        head=Line(
-            entries=(
-                GridCell(text=", ".join(study.factors)),
-                *(_head(measure) for measure in columns),
-                *(GridCell(text=title) for title in titles),
-            )
-        ),
-        lines=(*lines, *_paper(analysis, len(controls) + len(titles))),
-        num_labels=1,
-        references=PAPER if study.paper else "",
-        notes=notes.listed(),
-    )
+        lines.append(Line(entries=(_name(analysis, cell), *entries)))
+    titles = [*map(title, costs), *(data_columns(analysis)[key] for key in data)]
+    head = (_corner(analysis), *(GridCell(text=text) for text in titles))
+    return Grid(head=Line(entries=head), lines=tuple(lines), num_labels=1)
+
+
+def _name(analysis: Analysis, cell: Condition) -> GridCell:
+    return GridCell(text=cell.name, colour=analysis.colour(cell))
+
+
+def _corner(analysis: Analysis) -> GridCell:
+    return GridCell(text=capitalised(", ".join(analysis.study.factors)))
 
 
 def changes_grid(analysis: Analysis) -> Grid | None:
@@ -106,7 +172,20 @@ def changes_grids(analysis: Analysis) -> list[Grid]:
         if rows and against.arm != study.arm({}):
             grids.append(_changes(analysis, rows, against))
     pooled = {repr((c.arm, c.against, c.over)): c for c in study.comparisons if c.over}
-    return grids + [_pooled_changes(analysis, claim) for claim in pooled.values()]
+    grids += [_pooled_changes(analysis, claim) for claim in pooled.values()]
+    return [part for grid in grids for part in _narrow(grid)]
+
+
+def _narrow(grid: Grid) -> list[Grid]:
+    """Divide a table into several of at most ``MOST_COLUMNS``, each with the rows' names."""
+
+    def cut(line: Line, start: int) -> Line:
+        return replace(line, entries=(line.entries[0], *line.entries[start:][: MOST_COLUMNS - 1]))
+
+    return [
+        replace(grid, head=cut(grid.head, at), lines=tuple(cut(line, at) for line in grid.lines))
+        for at in range(1, len(grid.head.entries), MOST_COLUMNS - 1)
+    ]
 
 
 def _pooled_changes(analysis: Analysis, claim: ClaimEntry) -> Grid:
@@ -129,7 +208,7 @@ def _line_of_changes(analysis: Analysis, name: str, pairs: Pairs, over: str = ""
 
 
 def _grid_of_changes(analysis: Analysis, lines: Sequence[Line], against: str) -> Grid:
-    head = (GridCell(text=f"against {against}"), *map(_head, _shown(analysis)))
+    head = (GridCell(text=f"Compared with {against}"), *map(_head, _shown(analysis)))
     return Grid(head=Line(entries=head), lines=tuple(lines), num_labels=1)
 
 
@@ -142,7 +221,7 @@ def runs_grid(analysis: Analysis) -> Grid:
         for seed in cell.seeds:
             lines.append(_run(name, cell, seed, study.columns, notes))
     head = (
-        GridCell(text=", ".join(study.factors)),
+        _corner(analysis),
         GridCell(text="Seed"),
         GridCell(text="State"),
         *(_head(measure) for measure in study.columns),
@@ -202,7 +281,7 @@ def _load(cell: Condition, reading: ValueReference | None) -> str:
 
 def _head(measure: Measure) -> GridCell:
     arrow = "↑" if measure.higher_is_better else "↓"
-    return GridCell(text=measure.label, arrow=arrow, unit=measure.unit)
+    return GridCell(text=capitalised(measure.label), arrow=arrow, unit=measure.unit)
 
 
 def _mean(cell: Condition, measure: Measure, places: int, notes: Footnotes) -> GridCell:
@@ -233,20 +312,15 @@ def _spread(by_seed: Mapping[int, float], places: int) -> GridCell:
 
 
 def _places(measure: Measure, cells: Sequence[Condition]) -> int:
-    """Decimal places for two digits of the narrowest interval, or else four of the least mean."""
+    """Decimal places for two digits of the narrowest interval, but at most four of the means."""
     found = [np.array(list(cell.values(measure.name).values())) for cell in cells]
     means = [mean_with_interval(values) for values in found if len(values)]
     widths = [interval[1] - mean for mean, interval in means if interval and interval[1] > mean]
     shared = (cell.over_clips(measure.name) for cell in cells)
     widths += [(ends[1] - ends[0]) / 2 for ends in shared if ends and ends[1] > ends[0]]
-    if widths:
-        return _decimals(min(widths), 2)
     sizes = [abs(mean) for mean, _ in means if mean]
-    return _decimals(min(sizes), 4) if sizes else 0
-
-
-def _decimals(size: float, digits: int) -> int:
-    return min(max(digits - 1 - math.floor(math.log10(size)), 0), 4)
+    most = min(decimals(max(sizes), 4) if widths else decimals(min(sizes), 4), 8) if sizes else 0
+    return min(decimals(min(widths), 2), most) if widths else most
 
 
 def _changed(measure: Measure, pairs: Pairs, over: str, *, bold: bool) -> GridCell:
@@ -299,13 +373,16 @@ def _is_measured(cost: str, analysis: Analysis) -> bool:
     )
 
 
-def _paper(analysis: Analysis, num_others: int) -> list[Line]:
+def _paper(
+    analysis: Analysis, measures: Sequence[Measure], blank: Sequence[GridCell]
+) -> list[Line]:
+    """The paper's rows, if it has figures for any of ``measures``."""
     rows = []
     for name, figures in analysis.study.paper.items():
-        printed = [figures.get(measure.name) for measure in _shown(analysis)]
-        texts = [ABSENT if figure is None else f"{figure:,g}" for figure in printed]
-        entries = [GridCell(text=text) for text in (name, *texts, *[ABSENT] * num_others)]
-        rows.append(Line(entries=tuple(entries), grey=True))
+        printed = [figures.get(measure.name) for measure in measures]
+        if any(figure is not None for figure in printed):
+            entries = (GridCell(text=ABSENT if one is None else f"{one:,g}") for one in printed)
+            rows.append(Line(entries=(GridCell(text=name), *blank, *entries), grey=True))
     return rows
 
 

@@ -10,7 +10,7 @@ import numpy as np
 from pvvae.errors import ConfigError
 from pvvae.workflows.study.answers.claims import change_words, effect_of, is_relative, sentence_of
 from pvvae.workflows.study.answers.doubts import curve_doubt, sized_cells
-from pvvae.workflows.study.answers.figures import counted, named
+from pvvae.workflows.study.answers.wording import counted, named
 from pvvae.workflows.study.cells import Condition
 from pvvae.workflows.study.outcomes import size_name
 from pvvae.workflows.study.scaling.power_law import (

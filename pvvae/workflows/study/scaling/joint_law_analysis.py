@@ -31,6 +31,7 @@ from pvvae.workflows.study.scaling.joint_law import (
 )
 from pvvae.workflows.study.scaling.power_law import different_sizes, has_enough_sizes, most_drawn
 from pvvae.workflows.study.scaling.power_law_analysis import LARGE_FALL
+from pvvae.workflows.study.scaling.solver import LARGEST_EXPONENT
 from pvvae.workflows.study.spec.entries import fractions
 from pvvae.workflows.study.spec.law_study import (
     ALL_VIDEOS,
@@ -510,7 +511,7 @@ class LawAnalysis:
 
     @property
     def loose(self) -> list[str]:
-        """The axes whose exponent the runs do not determine."""
+        """The axes whose exponent the runs do not determine, or which ends at its bound."""
         counts = self.counts
         return [
             axis
@@ -518,6 +519,7 @@ class LawAnalysis:
             if not self.values[name].low > 0
             or counts[axis] < min(FEWEST.values())
             or axis in self._unshown
+            or self.values[name].value > 0.999 * LARGEST_EXPONENT
         ]
 
     @property

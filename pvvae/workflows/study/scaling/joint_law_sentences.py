@@ -2,9 +2,10 @@
 
 import math
 import shlex
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from statistics import fmean
 
+from pvvae.workflows.study.answers.wording import interval_words, off_by
 from pvvae.workflows.study.cells import listed
 from pvvae.workflows.study.scaling.joint_law import Estimate
 from pvvae.workflows.study.scaling.joint_law_analysis import (
@@ -15,6 +16,7 @@ from pvvae.workflows.study.scaling.joint_law_analysis import (
     measured_falls,
     runs_digest,
 )
+from pvvae.workflows.study.scaling.solver import LEVEL
 from pvvae.workflows.study.spec.law_study import LOSS, PCA, STEPS, TRUNK
 
 AIM = 0.5
@@ -34,8 +36,8 @@ def law_sentences(law: LawAnalysis) -> list[str]:
         ]
     if law.fitted is None:
         return [
-            f"No law yet: {len(law.runs)} of {law.planned} runs have all their lengths, and a fit "
-            "needs two widths, two numbers of videos and two lengths."
+            f"There is no law yet: {len(law.runs)} of {law.planned} runs have finished at all "
+            "their lengths, and a fit needs two widths, two numbers of videos and two lengths."
         ]
     found = [*_identification(law), *_fit(law)]
     if len(law.runs) < law.planned:
@@ -46,20 +48,51 @@ def law_sentences(law: LawAnalysis) -> list[str]:
     return [*found, *_forecast(law)]
 
 
+def law_answer(law: LawAnalysis) -> list[str]:
+    """A law's fit, forecast and first advice in one sentence each, for the opening of a page."""
+    if law.fitted is None:
+        return law_sentences(law)
+    falls = listed([f"{percent(fall.value)} with {axis}" for axis, fall in law.falls.items()])
+    found = _identification(law)[:1] or [
+        f"Over the fitted range, the held-out {law.design.loss} falls by {falls}."
+    ]
+    if (forecast := law.forecast) is not None:
+        said = f"The forecast of {ranged(forecast.loss, digits)} for the withheld {forecast.model}"
+        if not law.withheld:
+            found.append(f"{said} has not been tested yet.")
+        else:
+            result, largest = _mean_loss(law.withheld), _largest_runs(law)
+            doubt = ", but the test is inconclusive, since a learning rate was probably mistuned"
+            found.append(
+                f"{said} was {off_by(forecast.loss.value / result - 1)}, and the trivial forecast "
+                f"was {off_by(_mean_loss(largest) / result - 1)}"
+                f"{doubt if _mistuned(largest[0], law.withheld[0]) else ''}."
+            )
+    return found + [
+        f"{_budget(law, advice)}, train about {count(advice.parameters.value)} parameters for "
+        f"{count(advice.steps.value)} steps."
+        for advice in law.advice[:1]
+    ]
+
+
+def _mean_loss(runs: Sequence[LawRun]) -> float:
+    return fmean(run.chosen.values[LOSS] for run in runs)
+
+
 def _identification(law: LawAnalysis) -> list[str]:
     assert law.fitted is not None
     if law.identified:
         return []
     opening = "The runs do not identify the law, so it gives no advice"
     if not law.fitted.left_out:
-        return [f"{opening}: one seed gives no intervals. Add a second."]
+        return [f"{opening}: one seed gives no intervals, so add a second."]
     if law.flat:
         why = f"the held-out {law.design.loss} does not clearly fall with {listed(law.flat)}"
     else:
         names = listed([f"{axis} ({AXES[axis]})" for axis in law.loose])
-        why = f"they do not determine the exponent of {names}"
+        why = f"they do not determine the exponent{'s' * (len(law.loose) > 1)} of {names}"
     if (more := law.next_runs) is None:
-        return [f"{opening}: {why}. Finish its runs first."]
+        return [f"{opening}: {why}.", "Finish the study's runs first."]
     outlook = (
         "should identify it, if the fitted exponents are right"
         if more.suffices and not law.flat
@@ -73,12 +106,8 @@ def _fit(law: LawAnalysis) -> list[str]:
     """Sentences that compare the fitted law with the measurements and name any mismatch."""
     assert law.fitted is not None
     measured = measured_falls(law.sound)
-    falls = [
-        f"{ranged(fall, percent)} with {axis} "
-        f"(measured: {', '.join(map(percent, measured[axis])) or 'not yet'})"
-        for axis, fall in law.falls.items()
-    ]
-    misses = f"The law misses a run by {percent(law.fitted.error)} (root mean square)."
+    falls = [f"{ranged(fall, percent)} with {axis}" for axis, fall in law.falls.items()]
+    misses = f"The law's root mean square error at the fitted runs is {percent(law.fitted.error)}."
     if (misfit := law.misfit) is not None:
         verdict = (
             "its form is wrong, so distrust it" if misfit.is_seen else "this test shows no misfit"
@@ -110,14 +139,17 @@ def _fit(law: LawAnalysis) -> list[str]:
     ]
 
 
-def _advice(law: LawAnalysis, advice: Advice) -> str:
+def _budget(law: LawAnalysis, advice: Advice) -> str:
     unit = "process-hours on this CPU" if law.on_cpu else "GPU-hours"
+    return f"With these {advice.videos:,.0f} videos and {advice.hours:,g} {unit}"
+
+
+def _advice(law: LawAnalysis, advice: Advice) -> str:
     early = advice.used < 0.9 * advice.hours
     stops = f" That takes only {advice.used:.2g} of the hours; more steps would overfit."
     return (
-        f"With these {advice.videos:,.0f} videos and {advice.hours:,g} {unit}, train "
-        f"{ranged(advice.parameters, count)} parameters for "
-        f"{ranged(advice.steps, count)} steps, to a loss of "
+        f"{_budget(law, advice)}, train {ranged(advice.parameters, count, ' parameters')} for "
+        f"{ranged(advice.steps, count, ' steps')}, which should reach a loss of "
         f"{ranged(advice.loss, digits)}.{stops if early else ''} Twice the videos would lower that "
         f"by {ranged(advice.gain, percent)}. {_reach(advice)} The nearest network that can "
         f"be built has width {advice.width:,}, and gets {advice.built_steps:,} steps."
@@ -147,33 +179,33 @@ def _forecast(law: LawAnalysis) -> list[str]:
     times = law.design.withheld_length
     longer = f", {times} times the steps" if times > 1 else ""
     said = (
-        f"Forecast for the withheld {forecast.model}, with {forecast.parameters / parameters:.1f} "
-        f"times the parameters{longer} and {forecast.videos / videos:.1f} times the videos of any "
-        f"fitted run: {ranged(forecast.loss, digits)} at {forecast.steps:,} steps"
-        f"{'' if forecast.identified else ', by a law that was not identified'}."
+        f"The withheld {forecast.model} has {forecast.parameters / parameters:.1f} times the "
+        f"parameters{longer} and {forecast.videos / videos:.1f} times the videos of any fitted "
+        f"run. Its forecast is {ranged(forecast.loss, digits)} at {forecast.steps:,} steps"
+        f"{'' if forecast.identified else ', from a law that was not identified'}."
     )
     other = forecast.fitted_runs != runs_digest(law.runs)
     notes = ["The forecast was made from other runs than those that are fitted here."] * other
     if not runs:
         return [f"{said} Commit it, then repeat the command with withheld=true.", *notes]
-    result = fmean(run.chosen.values[LOSS] for run in runs)
+    result = _mean_loss(runs)
     largest = _largest_runs(law)
     error = forecast.loss.value / result - 1
-    trivial = fmean(run.chosen.values[LOSS] for run in largest)
+    trivial = _mean_loss(largest)
     aim = "meets" if abs(error) <= AIM * abs(trivial / result - 1) else "misses"
     mistuned = _mistuned(largest[0], runs[0])
     verdict = "" if mistuned else f", so the law {aim} the aim of half that error"
     if pca := runs[0].chosen.values.get(PCA):
-        notes.insert(0, f"As a forecast, the PCA's {digits(pca)} is {_off(pca / result - 1)}.")
+        notes.insert(0, f"As a forecast, the PCA's {digits(pca)} is {off_by(pca / result - 1)}.")
     steps = sorted({int(run.chosen.arm[STEPS]) for run in runs})
     inside = "inside" if forecast.loss.low <= result <= forecast.loss.high else "outside"
     within = f", and the result is {inside} its interval" if forecast.loss.high < math.inf else ""
     return [
         *mistuned,
-        f"{said} Result of {len(runs)} of {law.seeds} seeds: {digits(result)} at "
-        f"{listed([f'{one:,}' for one in steps])} steps. The forecast is {_off(error)}{within}. "
+        f"{said} The result of {len(runs)} of {law.seeds} seeds is {digits(result)} at "
+        f"{listed([f'{one:,}' for one in steps])} steps. The forecast is {off_by(error)}{within}. "
         f"The trivial forecast, the largest fitted run's {digits(trivial)}, is "
-        f"{_off(trivial / result - 1)}{verdict}.",
+        f"{off_by(trivial / result - 1)}{verdict}.",
         *notes,
     ]
 
@@ -200,14 +232,12 @@ def _mistuned(fitted: LawRun, withheld: LawRun) -> list[str]:
     ]
 
 
-def _off(error: float) -> str:
-    return f"{percent(abs(error))} too {'high' if error > 0 else 'low'}"
-
-
-def ranged(estimate: Estimate, form: Callable[[float], str]) -> str:
-    """A value, with its interval if that is finite."""
-    ends = interval(estimate, form)
-    return f"{form(estimate.value)} {ends}".strip()
+def ranged(estimate: Estimate, form: Callable[[float], str], noun: str = "") -> str:
+    """A value and its ``noun`` for a sentence, with the interval if that is finite."""
+    if not math.isfinite(estimate.high):
+        return form(estimate.value) + noun
+    ends = interval_words(form(estimate.low), form(estimate.high), level=LEVEL)
+    return form(estimate.value) + noun + ends
 
 
 def interval(estimate: Estimate, form: Callable[[float], str]) -> str:

@@ -7,7 +7,13 @@ from statistics import fmean
 import numpy as np
 
 from pvvae.workflows.study.answers.claims import change_words
-from pvvae.workflows.study.answers.figures import counted, estimate_words, named, off_by
+from pvvae.workflows.study.answers.wording import (
+    capitalised,
+    counted,
+    estimate_words,
+    named,
+    off_by,
+)
 from pvvae.workflows.study.cells import listed
 from pvvae.workflows.study.outcomes import loss_format
 from pvvae.workflows.study.scaling.joint_law_sentences import AIM
@@ -50,7 +56,7 @@ def identified(found: Scaling) -> bool:
 
 def about(name: str, clause: str) -> str:
     """Turn a clause about a curve into a sentence. A study's only curve has no ``name``."""
-    return f"For {named(name)}, {clause}." if name else f"{clause[0].upper()}{clause[1:]}."
+    return f"For {named(name)}, {clause}." if name else f"{capitalised(clause)}."
 
 
 def law_sentences(name: str, found: Scaling, *, loss: str, size: str) -> list[str]:

@@ -61,7 +61,7 @@ def test_seeds_that_never_converge_are_not_dropped_from_the_speed_up():
     ]
     (pca,) = (sooner for sooner in analyse(STUDY, found).sooner if sooner.arm == "PCA")
     assert pca.effect is None
-    assert pca.sentence.endswith("of Reconstruction with only 2 of 3 seeds (not seed 1).")
+    assert pca.sentence.endswith("of Reconstruction with only 2 of 3 seeds, and not with seed 1.")
 
 
 def test_a_measure_that_no_arm_changes_is_called_equal(tmp_path):
@@ -80,9 +80,11 @@ def test_axes_show_large_fvds_without_exponents(tmp_path):
 
 def test_plots_have_legends_and_no_law_that_is_not_identified(tmp_path):
     page = write_study_page(STUDY, made_up(), tmp_path).read_text()
-    assert "<h2>Leaderboard" in page
+    assert "The rows are ranked by their gFVD." in page
     assert "following a power law" not in page
-    assert [path.name for path in (tmp_path / "plots").glob("scaling-*")] == ["scaling-law.svg"]
+    assert [path.name for path in (tmp_path / "plots").glob("scaling-[!g]*.svg")] == [
+        "scaling-law.svg"
+    ]
     assert ">PV-VAE<" in (tmp_path / "plots/scaling-law.svg").read_text()
     curves = (tmp_path / "plots/curves-early-steps.svg").read_text()
     assert ">Transformer<" in curves
@@ -95,8 +97,8 @@ def test_plots_have_legends_and_no_law_that_is_not_identified(tmp_path):
 )
 def test_the_page_ranks_nothing_unless_training_clearly_helps(untrained, warned, tmp_path):
     page = write_study_page(STUDY, made_up(untrained), tmp_path).read_text()
-    assert ("cannot tell: gFVD is not clearly better than at step 0 for PCA." in page) == warned
-    assert ("<h2>Leaderboard" in page) != warned
+    assert ("cannot tell: the gFVD is not clearly better than at step 0 for PCA." in page) == warned
+    assert ("The rows are ranked" in page) != warned
 
 
 def test_a_study_without_an_untrained_denoiser_says_so():

@@ -9,17 +9,19 @@ from pathlib import Path
 
 import pytest
 
-from pvvae.workflows.pages.svg import svg_of
 from pvvae.workflows.report import without_times
 from pvvae.workflows.report.runs.page import VOID
 from pvvae.workflows.study.analysis import analyse
 from pvvae.workflows.study.outcomes import Outcome
-from pvvae.workflows.study.pages import plots
+from pvvae.workflows.study.pages import plots, power_law
+from pvvae.workflows.study.pages.drawing import finished
 from pvvae.workflows.study.pages.page import write_study_page
+from pvvae.workflows.study.pages.tables import changes_grids, further_grids, means_grid
 from pvvae.workflows.study.spec.entries import Answer, MeasureEntry
 from pvvae.workflows.study.spec.study import Study
 from tests.pvvae.workflows.study.made_up import (
     BASELINE,
+    CLAIM,
     GFVD_ENTRY,
     QUESTION,
     cost_outcomes,
@@ -74,7 +76,11 @@ def test_a_page_is_whole_and_needs_nothing_else(
     parser.feed(page)
     assert parser.open == []
     assert not re.findall(r'(?:src|href)="(?!#)', page)
-    assert page.index("<h2>Table") > page.index(question.title)
+    opening = page[page.index("<header>") : page.index("</header>")]
+    answer = json.loads((tmp_path / "study.json").read_text())["opening"]
+    assert len(answer) <= 3 and not any(". " in sentence for sentence in answer)
+    assert (opening.count("<svg"), opening.count("<table")) == (bool(found), 1)
+    assert not re.search(r"\b(cells?|looks?)\b", (tmp_path / "study.md").read_text())
 
 
 @pytest.fixture(scope="module")
@@ -94,7 +100,7 @@ def test_the_same_outcomes_in_any_order_give_the_same_files(scaling: Path, tmp_p
 def test_the_answer_stands_before_the_table_and_gaps_are_named(tmp_path: Path) -> None:
     page = write_study_page(QUESTION, whole_study(), tmp_path, command=COMMAND).read_text()
     answer = analyse(QUESTION, whole_study()).claims[0].sentence
-    assert 0 < page.index(answer) < page.index("<h2>Table")
+    assert 0 < page.index(answer) < page.index("<table")
     assert "+ predictive: seed 2 failed: latte: out of memory" in page
     assert "2 of 3 seeds" in page
     assert COMMAND in page
@@ -120,7 +126,7 @@ def test_the_papers_figures_are_grey_and_apart(tmp_path: Path) -> None:
     question = replace(QUESTION, paper={"Baseline": {"gfvd": 174.81}})
     page = write_study_page(question, whole_study(), tmp_path).read_text()
     assert '<tr class="reference"><th><span>Baseline</span></th><td><span>174.81</span>' in page
-    assert "their numbers may not" in page
+    assert "compare only their directions" in page
 
 
 def test_only_what_excludes_no_change_is_bold(tmp_path: Path) -> None:
@@ -179,35 +185,76 @@ def test_a_number_that_is_none_leaves_json_that_others_read(tmp_path: Path) -> N
 
 
 def test_plots_stand_alone_as_files(scaling: Path) -> None:
+    stems = ["paired-gfvd", *(f"scaling-{one}" for one in ("excess", "gain", "law", "residuals"))]
     names = sorted(path.name for path in (scaling / "plots").iterdir())
-    assert names == [
-        "paired-gfvd.svg",
-        "scaling-excess.svg",
-        "scaling-law.svg",
-        "scaling-residuals.svg",
-    ]
+    assert names == [f"{stem}.{kind}" for stem in stems for kind in ("pdf", "svg")]
+    pdf = (scaling / "plots/scaling-law.pdf").read_bytes()
+    assert b"/FontFile2" in pdf and b"/Type3" not in pdf and b"/MediaBox [ 0 0 237.6 " in pdf
     svg = (scaling / "plots/scaling-law.svg").read_text()
     assert svg.startswith("<svg xmlns=")
     assert "var(--" not in svg
-    assert "90% band</text>" in svg and ">the law</text>" in svg
+    assert ">its 90% interval</text>" in svg and ">the law</text>" in svg
     assert ">same seed</text>" in (scaling / "plots/paired-gfvd.svg").read_text()
 
 
-def test_curves_start_at_step_zero_over_every_cost(tmp_path, monkeypatch):
-    drawn = {}
+@pytest.fixture
+def drawn(monkeypatch):
+    """The axes of each figure, by its name."""
+    found = {}
 
-    def record(figure, name):
-        drawn[name] = [tuple(line.get_xydata()[0]) for line in figure.axes[0].lines]
-        return svg_of(figure, name)
+    def record(axes, name, **words):
+        found[name] = axes
+        return finished(axes, name, **words)
 
-    monkeypatch.setattr(plots, "svg_of", record)
+    for module in (plots, power_law):
+        monkeypatch.setattr(module, "finished", record)
+    return found
+
+
+def test_curves_are_means_with_bands_in_the_range_of_the_results(tmp_path, drawn):
     found = [
-        replace(o, curves={"gfvd": ((0.0, 900.0 + o.seed), *o.curves["gfvd"])})
+        replace(o, curves={"gfvd": ((0.0, 9000.0), *o.curves["gfvd"])})
         for o in timed_curves("8 x NVIDIA H800")
     ]
     write_study_page(STUDIES["curves"][0], found, tmp_path)
     for over in ("steps", "flops", "GPU-hours"):
-        assert sorted(drawn[f"curves-gfvd-{over}"]) == sorted((0, 900 + o.seed) for o in found)
+        axes = drawn[f"curves-gfvd-{over}"]
+        assert len(axes.lines) == len(axes.collections) == 4 and axes.get_ylim()[1] < 330
+        assert axes.lines[0].get_ydata()[0] == pytest.approx(2 * 151)
+        assert len({(line.get_marker(), line.get_linestyle()) for line in axes.lines}) == 4
+        assert axes.get_ylabel() == "gFVD" and axes.get_xlabel()
+    page = (tmp_path / "study.md").read_text()
+    assert page.count("step 0") == 1 and "| *At step 0* | *9,000* |" in page
+
+
+def test_every_further_measure_of_a_scaling_study_is_tabulated_and_drawn(tmp_path, drawn):
+    question = replace(scaling_question(), measures=QUESTION.measures)
+    found = [
+        replace(o, values={**o.values, "psnr": o.data["unique_samples"] / 64})
+        for o in scaling_outcomes()
+    ]
+    write_study_page(question, found, tmp_path)
+    axes = drawn["sizes-psnr"]
+    assert (axes.get_xlabel(), axes.get_ylabel()) == ("Unique samples seen", "PSNR (dB)")
+    assert list(axes.lines[1].get_ydata()) == [1, 2, 4, 8, 16, 32]
+    assert "| Unique samples seen | gFVD ↓ | PSNR (dB) ↑ |" in (tmp_path / "study.md").read_text()
+
+
+def test_no_table_for_a_paper_has_more_than_eight_columns_and_no_measure_is_lost():
+    names = [f"score{number}" for number in range(20)]
+    measures = {name: replace(GFVD_ENTRY, value=name, label=name) for name in names}
+    question = replace(QUESTION, measures=measures, claims=(replace(CLAIM, measure="score19"),))
+    found = [replace(o, values=dict.fromkeys(names, 1.0 + o.seed)) for o in whole_study()]
+    analysis = analyse(question, found)
+    for grids in ([means_grid(analysis), *further_grids(analysis)], changes_grids(analysis)):
+        heads = [[entry.text for entry in grid.head.entries] for grid in grids]
+        assert max(map(len, heads)) == 8
+        assert [text for head in heads for text in head[1:]] == [names[-1], *names[:-1]]
+
+
+def test_a_study_without_claims_names_its_best_row():
+    first, _ = analyse(replace(QUESTION, claims=()), whole_study()).opening
+    assert first == "The best mean gFVD is 180.4 for + predictive, followed by 200 for Baseline."
 
 
 def test_curves_are_drawn_over_gpu_hours_where_these_are_known(tmp_path: Path) -> None:
@@ -238,9 +285,7 @@ def test_quality_is_drawn_against_whatever_a_study_names(tmp_path: Path) -> None
     ]
     page = write_study_page(replace(cost_question(), answer=answer), found, tmp_path).read_text()
     assert "gFVD against prediction error" in page
-    assert [path.name for path in (tmp_path / "plots").iterdir() if "pareto" in path.name] == [
-        "pareto-prediction_error.svg"
-    ]
+    assert [path.stem for path in tmp_path.glob("plots/pareto*.svg")] == ["pareto-prediction_error"]
 
 
 def test_speeds_stand_beside_their_spread_and_the_load_where_those_are_known(

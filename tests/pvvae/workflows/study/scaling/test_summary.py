@@ -100,13 +100,13 @@ def test_every_curve_has_a_line_in_the_opening():
     assert "9 of the 63 runs reached the step limit" in details
 
 
-def test_a_page_opens_with_five_claims_and_one_plot_and_keeps_the_rest(tmp_path):
+def test_a_page_opens_with_three_claims_and_one_plot_and_keeps_the_rest(tmp_path):
     claims = tuple(replace(CLAIM, subject=f"change {i}") for i in range(7))
     study = replace(QUESTION, claims=claims, answer=Answer(kind="table", y="gfvd", summary=True))
     page = write_study_page(study, whole_study(), tmp_path).read_text()
     top, rest = page[page.index('class="lead"') :].split("<section", 1)
-    assert (top.count("<li>"), top.count("<figure")) == (5, 1)
-    assert "change 5" in rest and "change 6" in rest and "change 5" not in top
+    assert (top.count("<p>"), top.count("<figure")) == (3, 1)
+    assert "Change 3" in rest and "Change 6" in rest and "Change 3" not in top
 
 
 @pytest.mark.parametrize(

@@ -60,6 +60,12 @@ def named(name: str) -> str:
     return f"“{name}”" if "," in name else name
 
 
+def capitalised(text: str) -> str:
+    """Begin with a capital, unless the first word is a name such as gFVD or vit_plus."""
+    return text[0].upper() + text[1:] if re.match(r"[a-z][a-z'-]*(?:[ ,:]|$)", text) else text
+
+
 def off_by(error: float) -> str:
     """The relative error of a forecast in words."""
-    return f"{abs(error):.1%} too {'high' if error > 0 else 'low'}"
+    size = f"{abs(error):.1%}" if abs(error) >= 0.0005 else "less than 0.1%"
+    return f"{size} too {'high' if error > 0 else 'low'}"

@@ -1,0 +1,184 @@
+"""The writer of every study's page: one list of parts becomes its HTML, Markdown and LaTeX.
+
+A page opens with the answer, one figure and one table. All else follows under its own heading.
+"""
+
+import re
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, replace
+from html import escape
+from pathlib import Path
+from typing import Any
+
+from pvvae import formats
+from pvvae.files import write_json, write_text
+from pvvae.workflows.pages.html_shell import Section, shell
+from pvvae.workflows.report.tables.formats import (
+    bullets,
+    code_block,
+    html_table,
+    latex_table,
+    markdown_document,
+    markdown_escaped,
+    markdown_table,
+    paragraph,
+    printed,
+)
+from pvvae.workflows.report.tables.grid import Grid
+from pvvae.workflows.study.pages.drawing import Plot, added_style, write_plot_files
+
+
+@dataclass(frozen=True, kw_only=True)
+class Part:
+    """A section of a page, with its contents from top to bottom. An empty one is left out."""
+
+    key: str
+    head: str
+    lead: str = ""
+    """How to read its tables and figures."""
+    text: str = ""
+    """The user's own words, with a paragraph for each line."""
+    sentences: Sequence[str] = ()
+    grids: Sequence[Grid] = ()
+    plots: Sequence[Plot] = ()
+    commands: Sequence[str] = ()
+    html: str = ""
+    """What only the HTML page shows."""
+    is_for_papers: bool = False
+    """Whether its tables are also written to ``study.tex``."""
+
+
+@dataclass(frozen=True, kw_only=True)
+class Document:
+    """Everything that is written for a study."""
+
+    title: str
+    answer: Sequence[str]
+    """At most three sentences."""
+    plot: Plot | None
+    caption: str = ""
+    """How to read ``plot``."""
+    table: Grid | None
+    standing: str
+    """A sentence that counts the finished runs."""
+    is_whole: bool
+    warnings: Sequence[str]
+    note: str
+    """The description in the study's file."""
+    parts: Sequence[Part]
+    colours: int
+    """How many colours its rows take."""
+    plain: Mapping[str, Any]
+    """The content of ``study.json``."""
+    csv: str
+
+
+def write_document(document: Document, folder: Path) -> Path:
+    """Write all files of a page into ``folder``, and return the path of the HTML.
+
+    Raises:
+        ConfigError: if the files cannot be written.
+    """
+    first = [document.plot] if document.plot else []
+    parts = [
+        Part(key="warnings", head="Warnings", sentences=document.warnings),
+        Part(key="design", head="Design", text=document.note),
+        *(replace(one, plots=[p for p in one.plots if p not in first]) for one in document.parts),
+    ]
+    write_plot_files([*first, *(plot for part in parts for plot in part.plots)], folder)
+    plain = {**document.plain, "opening": list(document.answer)}
+    write_json(folder / "study.json", plain | formats.stamp())
+    write_text(folder / "runs.csv", document.csv)
+    write_text(folder / "study.md", markdown_of(document, parts))
+    write_text(folder / "study.tex", _latex(document, parts))
+    write_text(folder / "index.html", _html(document, parts))
+    return folder / "index.html"
+
+
+# --- HTML
+
+
+def _html(document: Document, parts: Sequence[Part]) -> str:
+    answer = "".join(f"<p>{printed(sentence)}</p>" for sentence in document.answer)
+    look = "caption" if document.is_whole else "notice"
+    standing = f'<p class="{look}">{printed(document.standing)}</p>'
+    if document.warnings:
+        standing += '<p class="notice">Read the <a href="#warnings">warnings</a> below.</p>'
+    figure = _figure(document.plot, document.caption) if document.plot else ""
+    header = (
+        f'{added_style(document.colours)}<div class="opening"><div class="lead">{answer}{standing}'
+        f"</div>{figure}</div>{_table(document.table) if document.table else ''}"
+    )
+    sections = [Section(key=p.key, head=p.head, lead=p.lead, body=_body(p)) for p in parts]
+    return shell(
+        sections, title=document.title, over="Study", heading=document.title, header=header
+    )
+
+
+def _body(part: Part) -> str:
+    text = "".join(f"<p>{printed(line)}</p>" for line in part.text.splitlines())
+    items = "".join(f"<li>{printed(sentence)}</li>" for sentence in part.sentences)
+    figures = "".join(map(_figure, part.plots))
+    return "".join(
+        (
+            f'<div class="lead">{text}</div>' if text else "",
+            f'<ul class="answers">{items}</ul>' if items else "",
+            *map(_table, part.grids),
+            f'<div class="grid plots thirds">{figures}</div>' if figures else "",
+            *(f"<pre>{escape(command)}</pre>" for command in part.commands),
+            part.html,
+        )
+    )
+
+
+def _figure(plot: Plot, caption: str = "") -> str:
+    below = f'<p class="caption">{printed(caption)}</p>' if caption else ""
+    title = f"<figcaption>{escape(plot.title)}</figcaption>"
+    return f'<figure class="plot">{title}{plot.svg}{below}</figure>'
+
+
+def _table(grid: Grid) -> str:
+    title = f"<h3>{escape(grid.title)}</h3>" if grid.title else ""
+    return title + html_table(grid, look=["upright"])
+
+
+# --- Markdown and LaTeX
+
+
+def markdown_of(document: Document, parts: Sequence[Part]) -> str:
+    """The page as Markdown. Of the figures, it shows only the opening one."""
+    blocks = [f"# {_heading(document.title)}", *map(paragraph, document.answer)]
+    blocks.append(markdown_escaped(document.standing))
+    if (plot := document.plot) is not None:
+        blocks.append(f"![{markdown_escaped(plot.title)}](<plots/{plot.name}.svg>)")
+        blocks.append(paragraph(document.caption))
+    blocks += [markdown_table(document.table)] if document.table else []
+    for part in parts:
+        body = [
+            *map(paragraph, part.text.splitlines()),
+            bullets(part.sentences),
+            *map(markdown_table, part.grids),
+            *(code_block(command, "sh") for command in part.commands),
+        ]
+        if any(body):
+            blocks += [f"## {_heading(part.head)}", paragraph(part.lead), *body]
+    return markdown_document(blocks)
+
+
+def _heading(text: str) -> str:
+    return re.sub(r"#(?=#*$)", r"\\#", markdown_escaped(text))
+
+
+def _latex(document: Document, parts: Sequence[Part]) -> str:
+    """The opening table and the others that a paper may want, each with what explains it."""
+    grids = []
+    if (table := document.table) is not None:
+        caveats = () if document.is_whole else (document.standing,)
+        grids.append(replace(table, title=document.title, remarks=(*table.remarks, *caveats)))
+    grids += [
+        replace(grid, title=grid.title or part.head, remarks=grid.remarks or (part.lead,))
+        for part in parts
+        if part.is_for_papers
+        for grid in part.grids
+    ]
+    return "\n".join(map(latex_table, grids))
