@@ -106,7 +106,7 @@ def test_the_verdict_on_prediction_follows_from_the_stored_outcomes(tmp_path):
     assert "This study cannot tell: its positive control is not separated" in page
     computed = {change_from_dropping_alone(name) for name in ("gfvd", "steadiness", "speed")}
     assert computed <= changes(citing(PREDICTION.name)) <= changes(page)
-    assert page.count("| against ") == 2 and "claims at 95%" not in page
+    assert "| Compared with Dropped but not predicted |" in page and "not corrected" not in page
 
 
 def test_the_table_of_the_prediction_study_has_the_stored_means():

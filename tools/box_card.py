@@ -98,6 +98,7 @@ def figures(study: Path) -> str:
     """Answers and tables of a study's page, without its title, runs and command."""
     text = (study / "study.md").read_text()
     body = text.partition("\n\n")[2].partition("\n## Runs")[0]
+    body = re.sub(r"(?m)^!\[.*\n\n.*\n\n", "", body)  # the figure and its caption stay behind
     return body.replace("\n## ", "\n### ").strip()
 
 

@@ -55,8 +55,12 @@ LOSSES = {
     "longer or branch.",
 }
 """The kinds of files in the order of their deletion, and what is lost with each."""
-WHOLE = re.compile(r"^(\d+) of \1 runs .* are finished", re.MULTILINE)
-"""Matches the line in a study's report which says that all its runs are finished."""
+WHOLE = re.compile(
+    r"^(\d+) of \1 runs .* are finished|^(?:All|The only) .* finished, .* \((\d+) of \2 runs\)\.$",
+    re.MULTILINE,
+)
+"""Matches the line in a study's report which says that all its runs are finished, in the wording of
+earlier releases or of this one."""
 
 
 @dataclass(frozen=True)

@@ -13,7 +13,10 @@ from tests.launchers.conftest import toy_vae_run
 from tools import make_box
 from tools.box_card import NOT_YET, Trained, card, figures, hours
 
-STUDY = "# The models\n\nNote.\n\n- An answer.\n\n## Table\n\n| PSNR |\n\n## Runs\n\n| run |\n"
+STUDY = (
+    "# The models\n\nNote.\n\n- An answer.\n\n![PSNR](<plots/a.svg>)\n\nEach dot is a run.\n\n"
+    "## Table\n\n| PSNR |\n\n## Runs\n\n| run |\n"
+)
 
 
 @pytest.fixture

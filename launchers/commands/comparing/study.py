@@ -259,7 +259,15 @@ def _study(arguments: argparse.Namespace) -> int:
     claim_folder(
         out,
         "pvvae study of this folder" if is_own else f"pvvae study of {asked.folder.resolve()}",
-        names=("index.html", "study.json", "study.md", "study.tex", "runs.csv", "plots/*.svg"),
+        names=(
+            "index.html",
+            "study.json",
+            "study.md",
+            "study.tex",
+            "runs.csv",
+            "plots/*.svg",
+            "plots/*.pdf",
+        ),
         overwrite=arguments.overwrite,
         ours=is_own and (out / RUNS).is_dir(),
     )
@@ -455,10 +463,9 @@ def _report(asked: "StudyRequest", *, mark: bool = False, out: Path | None = Non
     from launchers.studies.show import TrainingFlops
     from pvvae.addresses import is_remote
     from pvvae.toy.shapes import BALLS
-    from pvvae.workflows.study.analysis import analyse
     from pvvae.workflows.study.cells import cells_of, standing
     from pvvae.workflows.study.outcomes import file_name, read_outcomes, write_outcome
-    from pvvae.workflows.study.pages.page import write_study_page
+    from pvvae.workflows.study.pages.page import answer_of, write_study_page
     from pvvae.workflows.study.runs.gathering import found_now
     from pvvae.workflows.study.scaling.stored_forecasts import store_forecasts
     from pvvae.workflows.study.spec.law_study import LawStudy
@@ -487,7 +494,6 @@ def _report(asked: "StudyRequest", *, mark: bool = False, out: Path | None = Non
         write_forecasts(study, asked.whole.cells, outcomes)
     for path in store_forecasts(asked.reported, outcomes) if out is None else ():
         print(f"{path}: commit this forecast, then add its size to the study to test it")
-    if asked.study.answer.doubling:
-        print(*analyse(asked.reported, outcomes).opening, sep="\n")
-    print(write_study_page(asked.reported, outcomes, out or asked.folder, command=asked.again))
+    page = write_study_page(asked.reported, outcomes, out or asked.folder, command=asked.again)
+    print(page, *answer_of(asked.reported, outcomes), sep="\n")
     return 0

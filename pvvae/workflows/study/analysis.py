@@ -95,7 +95,7 @@ class Analysis:
         sooner.sort(key=lambda one: [*claimed, pair := (one.arm, one.against)].index(pair))
         laws = list(self.laws.sentences) if self.laws else []
         related = [self.related.sentence] if self.related and self.concludes(answer.y) else []
-        compared = [one.sentence for one in self.compared if self.concludes(answer.y)]
+        compared = [s for one in self.compared for s in one.sentences if self.concludes(answer.y)]
         main = related
         if answer.kind == "scaling":
             main += laws[:SUMMARY_LINES]

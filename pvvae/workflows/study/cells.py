@@ -5,6 +5,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 
 from pvvae.workflows.evaluate.timing.rounds import in_words, is_crowded
+from pvvae.workflows.study.answers.wording import counted
 from pvvae.workflows.study.outcomes import TRAINING_SECONDS, Arm, Outcome, Point, arm_name
 from pvvae.workflows.study.spec.entries import Measure, ValueReference
 from pvvae.workflows.study.spec.study import Study
@@ -103,7 +104,7 @@ class Condition:
         """Why a seed has no usable value, in the singular and in the plural."""
         outcome = self.outcomes.get(seed)
         if outcome is None:
-            return "is not there yet", "are not there yet"
+            return "has not finished", "have not finished"
         if outcome.failed:
             return f"failed: {outcome.failed}", f"failed: {outcome.failed}"
         if outcome.stale:
@@ -135,7 +136,8 @@ def left_out(cells: Sequence[Condition], measure: Measure) -> str:
     """A remark in parentheses that names the seeds with non-finite values; empty without any."""
     seeds = {cell.name: cell.broken(measure.name) for cell in cells}
     named = [f"{name}, seed {seed}" for name, found in seeds.items() for seed in found]
-    return f" ({measure.label} that is no number is left out: {'; '.join(named)})" if named else ""
+    remark = f" (values of the {measure.label} that are not finite are left out: "
+    return f"{remark}{'; '.join(named)})" if named else ""
 
 
 def listed(parts: Sequence[str]) -> str:
@@ -180,10 +182,15 @@ def standing(cells: Sequence[Condition]) -> str:
     outcomes = [o for cell in cells for o in cell.outcomes.values()]
     failed = sum(bool(outcome.failed) for outcome in outcomes)
     stale = sum(bool(outcome.stale and not outcome.failed) for outcome in outcomes)
-    counts = {"failed": failed, "stale": stale, "not there yet": asked - len(outcomes)}
-    rest = "".join(f", {count} {word}" for word, count in counts.items() if count)
-    arms = f"{len(cells)} arm{'' if len(cells) == 1 else 's'}"
-    return f"{sound} of {asked} runs ({arms}) are finished{rest}."
+    rows, seeds = counted(len(cells), "rows"), counted(asked / max(len(cells), 1), "seeds")
+    if sound == asked:
+        whole = f"All {rows} have finished, with {seeds} each"
+        if len(cells) == 1:
+            whole = f"The only row has finished, with {seeds}"
+        return f"{whole} ({sound} of {asked} runs)."
+    counts = {"failed": failed, "stale": stale, "missing": asked - len(outcomes)}
+    rest = listed([f"{count} {word}" for word, count in counts.items() if count])
+    return f"Only {sound} of {asked} runs have finished in the study's {rows} ({rest})."
 
 
 def foreign(study: Study, outcomes: Sequence[Outcome]) -> list[Outcome]:

@@ -144,7 +144,7 @@ def test_on_the_balls_the_page_opens_with_the_steps_and_every_seed_counts():
     assert steps["Recoded control"].effect.change == pytest.approx(2.0)
     null = steps["Differences only"]
     assert null.never == (4, 5) and null.effect.change == pytest.approx(0, abs=1e-9)
-    assert "lowers the number of steps to the last path error" in found.opening[0]
+    assert "Paper's objective needs 52% fewer steps" in found.opening[0]
 
 
 def test_a_factor_may_name_the_videos_and_the_variables():
@@ -281,7 +281,7 @@ def test_a_study_finds_a_planted_effect_and_none_between_identical_rows(monkeypa
     assert found["doubts"] == []
     assert [claim["verdict"] for claim in found["claims"]] == ["no effect", "worse"]
     assert len({run["runs"]["latte"] for run in found["runs"]}) == 9
-    assert "Twin at step 0" in Path("study/study.md").read_text()
+    assert "At step 0" in Path("study/study.md").read_text()
 
 
 @pytest.mark.matrix

@@ -136,7 +136,8 @@ def _answer(
         both = len(effect.pairs) if effect is not None else 0
         asked = sum(len(arm.seeds) for arm, _ in pairs)
         noun = "pairs of runs" if claim.over else "seeds"
-        sentence += f" (both rows have {both} of {asked} {noun}: {'; '.join(gaps)})"
+        count = f"only {both} of {asked} {noun} have both rows: " if both else ""
+        sentence += f" ({count}{'; '.join(gaps)})"
     return Answered(
         claim=claim,
         measure=measure,
@@ -199,7 +200,7 @@ def sentence_of(subject: str, measure: Measure, effect: Effect | None, *, agains
         return f"{subject} cannot be judged by the {measure.label}, since no seed has both rows"
     if effect.interval is None:
         return f"{subject} {_moves(effect, measure)}{against}, but one seed gives no interval"
-    if effect.seen:
+    if effect.seen or not any(effect.changes):
         return f"{subject} {_moves(effect, measure)}{against}"
     return (
         f"{subject} has no clear effect on the {measure.label}{against}: the change is "
@@ -251,7 +252,7 @@ def _digits(change: float, effect: Effect) -> str:
     """Round a change to the places that its interval and its own size call for.
 
     The interval's half-width and both its ends keep a significant digit. However wide the interval
-    is, a small change keeps a decimal, so that 0.6 dB does not become 1 dB. Without an interval, a
+    is, a small difference keeps a decimal, so that 0.6 dB does not become 1 dB. Without an interval, a
     change has two significant digits.
     """
     scale = 100.0 if effect.relative else 1.0
@@ -262,7 +263,7 @@ def _digits(change: float, effect: Effect) -> str:
         low, high = effect.interval
         sizes = (scale * abs(one) for one in ((high - low) / 2, low, high))
         places = max((decimals(one, 1) for one in sizes if 0 < one < math.inf), default=0)
-        places = max(places, int(0 < size < (1 if effect.relative else 10)))
+        places = max(places, int(0 < size < 5 and not effect.relative))
     return plain_minus(f"{scale * change:z,.{min(places, 6)}f}")  # z: no minus before zero
 
 
@@ -304,8 +305,8 @@ def relate(study: Study, cells: Sequence[Condition]) -> Related:
     found = relation([x for _, x, _ in runs], [y for _, _, y in runs], units=seeds)
     if found is None:
         words = (
-            f"The {len(runs)} finished runs are too few or too alike to relate the {labels[y]} to "
-            f"the {labels[x]}{omitted}."
+            f"The finished runs are too few or too alike to relate the {labels[y]} to the "
+            f"{labels[x]}{omitted}."
         )
         return Related(found=None, runs=runs, sentence=words)
     return Related(

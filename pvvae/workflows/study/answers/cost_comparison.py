@@ -65,7 +65,7 @@ def _of_score(name: str, value: str, *, equal: bool = False) -> Cost:
 COSTS = {
     "parameters": _of_score("parameters", "parameters", equal=True),
     "flops": Cost(name="FLOPs", factor=1e-12, unit="TFLOPs", equal=True),
-    "seconds": Cost(name="wall-clock time", factor=1 / 60, unit="min", equal=True),
+    "seconds": Cost(name="training time", factor=1 / 60, unit="min", equal=True),
     "memory": _of_score("memory", "times.tmem"),
     "speed": _of_score("speed", "times.tspeed"),
 }
@@ -120,7 +120,13 @@ class Compared:
     equal: Equal
     effects: dict[str, Effect | None]
     """The effect of each other arm relative to the first, by name."""
-    sentence: str
+    sentences: tuple[str, ...]
+    """One for each other row, or one that says why the rows cannot be compared."""
+
+    @property
+    def sentence(self) -> str:
+        """All its sentences."""
+        return " ".join(self.sentences)
 
 
 def compare_at_equal_costs(study: Study, cells: Sequence[Condition]) -> list[Compared]:
@@ -133,8 +139,8 @@ def compare_at_equal_costs(study: Study, cells: Sequence[Condition]) -> list[Com
     for key in keys:
         curves = curves_of(cells, measure, key, by=study.answer.by)
         if len(curves) > 1:
-            remark = _whose(cells, measure, key) + left_out(cells, measure)
-            found.append(_compared(measure, at_equal_cost(curves, key), remark=remark))
+            equal, whose = at_equal_cost(curves, key), _whose(cells, measure, key)
+            found.append(_compared(measure, equal, whose=whose, remark=left_out(cells, measure)))
     return found
 
 
@@ -144,29 +150,33 @@ def _whose(cells: Sequence[Condition], measure: Measure, cost: str) -> str:
     several = any(looks(o, measure.name) and len(o.runs) > 1 for c in cells for o in c.sound)
     own = cost == "flops" and any(measure.name in o.flops for c in cells for o in c.sound)
     if several and (cost in HOURS or own):
-        return " (counting only the measured stage)"
+        return " of the measured stage alone"
     if cost != "seconds" or not several:
         return ""
-    return " (counting all stages, spread evenly over the steps of the measured one)"
+    return " of all stages, spread evenly over the steps of the measured one"
 
 
-def _compared(measure: Measure, equal: Equal, *, remark: str) -> Compared:
+def _compared(measure: Measure, equal: Equal, *, whose: str, remark: str) -> Compared:
     name = cost_of(equal.cost).name
     if equal.at is None:
         ranges = [
             f"{named(who)} has {_range(*ends, equal.cost)}" for who, ends in equal.ranges.items()
         ]
         words = (
-            f"The runs have no range of {name} in common, so they cannot be compared at equal "
-            f"{name}: {listed(ranges)}{remark}."
+            f"The runs have no range of {name}{whose} in common, so they cannot be compared at "
+            f"equal {name}: {listed(ranges)}{remark}."
         )
-        return Compared(equal=equal, effects={}, sentence=words)
+        return Compared(equal=equal, effects={}, sentences=(words,))
     first, *others = equal.values
     before = equal.values[first]
     effects = {who: effect_of(measure, equal.values[who], before) for who in others}
-    said = [sentence_of(named(who), measure, effect) for who, effect in effects.items()]
-    at = f"At equal {name} ({shown(equal.at, equal.cost)}) and compared with {named(first)}"
-    return Compared(equal=equal, effects=effects, sentence=f"{at}, {'; '.join(said)}{remark}.")
+    at = f"At equal {name} ({shown(equal.at, equal.cost)}{whose})"
+    against = f" compared with {named(first)}"
+    sentences = tuple(
+        f"{at}, {sentence_of(named(who), measure, effect, against=against)}{remark}."
+        for who, effect in effects.items()
+    )
+    return Compared(equal=equal, effects=effects, sentences=sentences)
 
 
 def pareto_front(cells: Sequence[Condition], measure: Measure, cost: str) -> dict[str, bool]:
@@ -327,6 +337,8 @@ def _sentence(
         return f"{name} reaches {target} with only {share}, and not with {_seeds(never)}"
     if effect is None:
         return f"{name} does not reach {target} with any seed"
+    if not any(effect.changes):
+        return f"To reach {target}, {name} needs exactly as many steps"
     if effect.interval is not None and not effect.seen:
         return (
             f"{name} needs neither clearly more nor clearly fewer steps to reach {target}: the "

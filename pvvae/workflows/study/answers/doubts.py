@@ -107,7 +107,7 @@ def qualified(
         rows = [cell for pair in compared_cells(study, claim, cells) for cell in pair]
         is_blind = answered.verdict == "no effect" and measure.stage in blind
         if names := [cell.name for cell in rows if is_unlearned(cell, measure)]:
-            reason = f", since {_unlearned(measure, names)}"
+            reason = f", since {_unlearned(measure, names, subject='it')}"
         elif study.inconclusive or measure.name in withheld or is_blind:
             reason = ", since a control has failed" * (not study.inconclusive)
         else:
@@ -127,9 +127,9 @@ def _unconfirmed(control: Answered) -> str:
     )
 
 
-def _unlearned(measure: Measure, names: Sequence[str]) -> str:
+def _unlearned(measure: Measure, names: Sequence[str], *, subject: str = "") -> str:
     rows = listed([named(name) for name in names])
-    return f"the {measure.label} is not clearly better than at step 0 for {rows}"
+    return f"{subject or f'the {measure.label}'} is not clearly better than at step 0 for {rows}"
 
 
 def curve_doubt(name: str, study: Study, cells: Sequence[Condition]) -> str:

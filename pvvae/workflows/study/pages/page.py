@@ -118,6 +118,8 @@ REMARKS = {
     "changes": "Runs are paired by seed. Each entry gives the mean change, its 95% interval, and "
     "how many seeds change in that direction. It is bold if the interval excludes zero and the "
     "measure has passed its controls.",
+    "costs": "Costs are means over seeds. In outcomes of releases before 0.9, the training time "
+    "includes start-up, validation and evaluation.",
     "law": "Large marks are means over seeds, and small dots are runs. A smooth line is a fitted "
     "law with its 90% interval. Other lines join the means, and their bands are 95% intervals.",
     "sizes": "Large marks are means over seeds, small dots are runs, and bands are 95% intervals.",
@@ -235,7 +237,12 @@ def _parts(analysis: Analysis) -> list[Part]:
         Part(
             key="table", head="Further measures", grids=further_grids(analysis), is_for_papers=True
         ),
-        Part(key="costs", head="Costs and data", grids=[costs] if costs else []),
+        Part(
+            key="costs",
+            head="Costs and data",
+            lead=REMARKS["costs"],
+            grids=[costs] if costs else [],
+        ),
         Part(
             key="changes",
             head="Changes",

@@ -47,7 +47,7 @@ def scaling_plots(analysis: Analysis) -> list[Plot]:
         return []
     study = analysis.study
     plots = [_over_sizes(analysis, one) for one in dict.fromkeys((study.drawn, *study.scores))]
-    plots[1:1] = [_gain(analysis, g) for g in analysis.laws.gains if g.measure == study.answer.y]
+    plots[1:1] = [_gain(analysis, g) for g in analysis.laws.gains[:1]]
     if laws := {name: law for name, law in analysis.laws.found.items() if identified(law)}:
         plots += [_misses(analysis, laws), _excess(analysis, laws)]
     return [plot for plot in plots if plot is not None]

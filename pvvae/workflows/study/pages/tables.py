@@ -49,16 +49,22 @@ def _shown(analysis: Analysis) -> list[Measure]:
     ]
 
 
+def _opening_size(analysis: Analysis) -> str:
+    """The size that the opening table shows: that of a scaling study, or parameters that differ."""
+    if analysis.study.answer.kind == "scaling":
+        return analysis.study.answer.x
+    counts = {count for cell in analysis.cells for count in cell.costs("parameters").values()}
+    return "parameters" if len(counts) > 1 and not _is_measured("parameters", analysis) else ""
+
+
 def _opening_measures(analysis: Analysis) -> list[Measure]:
-    """The measures of the opening table. A scaling study needs one column for its sizes."""
-    room = MOST_COLUMNS - 1 - (analysis.study.answer.kind == "scaling")
+    room = MOST_COLUMNS - 1 - bool(_opening_size(analysis))
     return [*_shown(analysis), *measured_controls(analysis)][:room]
 
 
 def means_grid(analysis: Analysis) -> Grid:
     """The opening table: each row's means of the most important measures."""
-    is_scaling = analysis.study.answer.kind == "scaling"
-    return _means(analysis, _opening_measures(analysis), with_sizes=is_scaling)
+    return _means(analysis, _opening_measures(analysis), x=_opening_size(analysis))
 
 
 def further_grids(analysis: Analysis) -> list[Grid]:
@@ -69,14 +75,15 @@ def further_grids(analysis: Analysis) -> list[Grid]:
     return [_means(analysis, rest[at : at + room]) for at in range(0, len(rest), room)]
 
 
-def _means(analysis: Analysis, measures: Sequence[Measure], *, with_sizes: bool = False) -> Grid:
-    """Each row's means over seeds with their intervals, and below them step 0 and the paper."""
-    notes, x = Footnotes(), analysis.study.answer.x
+def _means(analysis: Analysis, measures: Sequence[Measure], *, x: str = "") -> Grid:
+    """Each row's size ``x`` and its means over seeds, and below them step 0 and the paper."""
+    notes, with_sizes = Footnotes(), bool(x)
     places = {m.name: _places(m, analysis.cells) for m in measures}
     blank = [GridCell(text=ABSENT)] * with_sizes
     lines = []
     for cell in analysis.ranked:
-        sizes = [_plain(list(filter(None, [seen_size(cell, x)])))] * with_sizes
+        seen = _plain(list(filter(None, [seen_size(cell, x)])))
+        sizes = [_cost(cell, x, None) if x in COSTS else seen] * with_sizes
         means = (_mean(cell, m, places[m.name], notes) for m in measures)
         lines.append(Line(entries=(_name(analysis, cell), *sizes, *means)))
     starts = [_start(analysis.cells, m, places[m.name]) for m in measures]
@@ -234,7 +241,7 @@ def runs_grid(analysis: Analysis) -> Grid:
 def state_of(outcome: Outcome | None) -> str:
     """State of an outcome in one word."""
     if outcome is None:
-        return "not there yet"
+        return "not finished"
     return "failed" if outcome.failed else "stale" if outcome.stale else "finished"
 
 
@@ -422,7 +429,7 @@ def plain_analysis(analysis: Analysis) -> dict[str, Any]:
             for sooner in analysis.sooner
         ],
         "related": _plain_relation(analysis),
-        "compared": [asdict(compared) for compared in analysis.compared],
+        "compared": [asdict(one) | {"sentence": one.sentence} for one in analysis.compared],
         "runs": [_plain_run(outcome) for cell in analysis.cells for outcome in _all(cell.outcomes)],
         "foreign": [_plain_run(outcome) for outcome in analysis.foreign],
     }

@@ -9,9 +9,9 @@ import numpy as np
 
 from pvvae.errors import ConfigError
 from pvvae.workflows.study.answers.claims import change_words, effect_of, is_relative, sentence_of
-from pvvae.workflows.study.answers.doubts import curve_doubt, sized_cells
+from pvvae.workflows.study.answers.doubts import curve_doubt, sized_cells, step_zero
 from pvvae.workflows.study.answers.wording import counted, named
-from pvvae.workflows.study.cells import Condition
+from pvvae.workflows.study.cells import Condition, listed
 from pvvae.workflows.study.outcomes import size_name
 from pvvae.workflows.study.scaling.power_law import (
     APART,
@@ -69,14 +69,26 @@ class Gain:
     slope over the logarithm of the size, and the interval is over those slopes."""
     grows: bool | None
     """Whether the gain grows or shrinks; None if the interval allows both."""
+    left_out: tuple[float, ...] = ()
+    """The sizes that are left out because one of their runs is no better than at step 0."""
 
 
 def gain_over_sizes(
-    study: Study, cells: Sequence[Condition], measure: Measure, curve: str, against: str
+    study: Study,
+    cells: Sequence[Condition],
+    measure: Measure,
+    curve: str,
+    against: str,
+    *,
+    only_learned: bool = False,
 ) -> Gain | None:
-    """Fit the trend of the gain of ``curve``; None unless a seed has three sizes on both curves."""
+    """Fit the trend of the gain of ``curve``; None unless a seed has three sizes on both curves.
+
+    Rows that have learned nothing score alike on both curves, which can fake a growing gain.
+    ``only_learned`` leaves out their sizes.
+    """
     others = sized_cells(against, study, cells, measure=measure)
-    pairs = []
+    pairs, left_out = [], []
     for size, cell in sized_cells(curve, study, cells, measure=measure):
         # The same row of the other curve, or in a benchmark its row of about the same size.
         near = [
@@ -88,7 +100,9 @@ def gain_over_sizes(
                 else abs(math.log(own / size)) < math.log(APART)
             )
         ]
-        if near and cell.comparable(measure).keys() & near[0].comparable(measure).keys():
+        if only_learned and any(_has_unlearned_run(row, measure) for row in (cell, *near[:1])):
+            left_out.append(size)
+        elif near and cell.comparable(measure).keys() & near[0].comparable(measure).keys():
             pairs.append((size, cell.comparable(measure), near[0].comparable(measure)))
     relative = is_relative(measure, (v for _, *both in pairs for one in both for v in one.values()))
     by_seed: dict[int, list[tuple[float, float]]] = {}
@@ -115,7 +129,14 @@ def gain_over_sizes(
         effects=tuple(filter(None, effects)),
         trend=trend,
         grows=(trend.change > 0) == measure.higher_is_better if trend.seen else None,
+        left_out=tuple(left_out),
     )
+
+
+def _has_unlearned_run(cell: Condition, measure: Measure) -> bool:
+    starts, sign = step_zero(cell, measure), -1 if measure.higher_is_better else 1
+    values = cell.values(measure.name).items()
+    return any(sign * value >= sign * starts[seed] for seed, value in values if seed in starts)
 
 
 def gain_sentence(gain: Gain, measure: Measure, *, size: str) -> str:
@@ -125,6 +146,12 @@ def gain_sentence(gain: Gain, measure: Measure, *, size: str) -> str:
     if gain.trend.interval is None:
         both = f"{named(gain.curve)} over {named(gain.against)}"
         opening = f"One seed cannot say whether the gain of {both} grows with the data"
+    if gain.left_out:
+        sizes = listed([counted(one, size) for one in gain.left_out])
+        opening = (
+            f"Without the rows of {sizes}, where a run is no better than at step 0, "
+            f"{opening[0].lower()}{opening[1:]}"
+        )
     first, last = (
         f"{change_words(replace(one, change=abs(one.change), interval=None), measure.unit)} "
         f"{'higher' if one.change > 0 else 'lower'}"
@@ -152,7 +179,9 @@ def _gains(study: Study, cells: Sequence[Condition], curves: Sequence[str]) -> l
     better_first = curves if is_ahead else curves[::-1]
     pair = next((pair for pair in sides if set(pair) == set(curves)), better_first)
     measures = dict.fromkeys((study.drawn, *study.scores))
-    return [gain for one in measures if (gain := gain_over_sizes(study, cells, one, *pair))]
+    gains = [gain for one in measures if (gain := gain_over_sizes(study, cells, one, *pair))]
+    learned = gain_over_sizes(study, cells, study.drawn, *pair, only_learned=True)
+    return [gains[0], *([learned] if learned and learned.left_out else []), *gains[1:]]
 
 
 # --- The whole answer
@@ -204,7 +233,8 @@ def answer_scaling(study: Study, cells: Sequence[Condition]) -> ScalingAnswer:
     said = sorted(curves.items(), key=lambda item: bool(gains) and item[0] != gains[0].curve)
     verdicts = [line for _, curve in said for line in curve.verdict]
     asked = [line for _, curve in said for line in curve.asked]
-    first = [*of_gains[:1], *verdicts]
+    main = sum(gain.measure == answer.y for gain in gains)
+    first = [*of_gains[:main], *verdicts]
     first[2:2] = asked[:1]
     if any(law.intervals is None for name, law in found.items() if name not in doubts):
         first.insert(2, ONE_SEED)
@@ -213,7 +243,7 @@ def answer_scaling(study: Study, cells: Sequence[Condition]) -> ScalingAnswer:
     on_curves = [cell for cell in cells if answer.curve_of(cell.arm) is not None]
     repeated = repetitions(on_curves, answer.x)
     rest = [repetition_sentence(repeated, size=size), _at_limit(on_curves)]
-    sentences = (*first, *asked[1:], *details, *of_gains[1:], *compared, *rest)
+    sentences = (*first, *asked[1:], *details, *of_gains[main:], *compared, *rest)
     return ScalingAnswer(
         found=found,
         differences=differences,

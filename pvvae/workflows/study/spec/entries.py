@@ -280,15 +280,13 @@ class Answer:
     curves: dict[str, tuple[str, ...]] = field(default_factory=dict)
     """In a benchmark, the cells of each scaling curve, beginning with the largest size."""
     summary: bool = False
-    """Open the page with at most five lines and the plot of ``y``: the scaling laws, or the first
-    claims. The rest moves to Details. A law in which no floor shows is then fitted without one."""
+    """Has no effect any more, since every page opens with a short answer, a figure and a table."""
     steps: bool = field(default=False, metadata={"omit_default": True})
     """Whether the main result of a study of curves is the steps that each row needs to reach the
     baseline's final ``y``. In a seed where a row never does, both are timed to that row's own final
     value, so that every seed counts."""
     doubling: bool = field(default=False, metadata={"omit_default": True})
-    """Whether the summary of a scaling study opens with what twice the largest size would gain. The
-    summary is then printed in the terminal too."""
+    """Whether the answer of a scaling study says what twice the largest size would gain."""
     targets: dict[str, Positive] = field(default_factory=dict)
     """Target loss for each scaling curve, for which the summary estimates the required size; by
     default 10% below the loss at the largest size."""

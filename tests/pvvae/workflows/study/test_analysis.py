@@ -27,14 +27,17 @@ from tests.pvvae.workflows.study.made_up import (
 def test_a_study_says_how_much_of_it_there_is() -> None:
     found = whole_study()
     analysis = analyse(QUESTION, found)
-    assert "5 of 6 runs (2 arms)" in analysis.standing and "1 failed" in analysis.standing
+    assert (
+        "5 of 6 runs have finished in the study's 2 rows" in analysis.standing
+        and "1 failed" in analysis.standing
+    )
     found[0] = replace(found[0], stale="old")
     del found[1]
     analysis = analyse(QUESTION, found)
-    for part in ("3 of 6 runs", "1 failed", "1 stale", "1 not there yet"):
+    for part in ("3 of 6 runs", "1 failed", "1 stale", "1 missing"):
         assert part in analysis.standing
     assert analysis.whole is False
-    assert "6 not there yet" in analyse(QUESTION, []).standing
+    assert "6 missing" in analyse(QUESTION, []).standing
 
 
 def test_a_study_of_sizes_has_a_law_for_every_curve() -> None:
@@ -100,7 +103,7 @@ def test_hours_stand_beside_the_steps_that_are_saved() -> None:
         return replace(outcome, hours=hours, machine="1 x NVIDIA H800")
 
     first, *_ = analyse(curve_question(), list(map(timed, sooner_outcomes()))).sooner
-    assert "3.77 GPU-hours, against 7." in first.sentence  # 188.3 steps on average, and 700
+    assert "3.77 GPU-hours, against 7 for" in first.remarks[0]  # 188.3 steps on average, and 700
 
 
 def test_an_arm_that_is_as_good_sooner_says_so() -> None:
@@ -116,12 +119,12 @@ def test_a_summary_of_curves_says_what_the_better_arm_saves() -> None:
     answer = Answer(kind="curves", y="gfvd", summary=True)
     question = replace(question, claims=claims, answer=answer)
     worse = analyse(question, sooner_outcomes())
-    assert worse.opening == [claim.sentence for claim in worse.claims[:5]]
+    assert worse.opening == [claim.sentence for claim in worse.claims[:3]]
     better = [replace(o, values={"gfvd": o.curves["gfvd"][-1][1]}) for o in sooner_outcomes()]
     analysis = analyse(question, better)
     first, *others = (claim.sentence for claim in analysis.claims)
-    assert analysis.opening == [first, analysis.sooner[0].sentence, *others[:3]]
-    assert analysis.details[:2] == others[3:]
+    assert analysis.opening == [first, analysis.sooner[0].sentence, others[0]]
+    assert analysis.details[:4] == others[1:]
 
 
 def test_arms_that_share_a_curve_are_not_compared_on_it() -> None:
@@ -166,8 +169,8 @@ def test_a_look_that_is_no_number_takes_no_part_and_is_named() -> None:
 def test_wall_clock_of_several_stages_says_how_it_is_spread() -> None:
     found = [replace(o, runs={"vae": "a", "latte": "b"}) for o in cost_outcomes()]
     one, several = analyse(cost_question(), cost_outcomes()), analyse(cost_question(), found)
-    assert one.sentences[:2] == several.sentences[:2]
-    assert "all stages" in several.sentences[2] and "all stages" not in one.sentences[2]
+    assert one.sentences[:4] == several.sentences[:4]
+    assert "all stages" in several.sentences[4] and "all stages" not in one.sentences[4]
 
 
 def test_an_arm_that_is_never_as_good_says_so() -> None:

@@ -46,12 +46,11 @@ def test_step_0_is_a_row_and_an_arm_behind_it_is_named(of, tmp_path):
     assert headings == ["gFVD", "gFVD of reconstructions"]
     assert [[entry.text for entry in line.entries] for line in grid.lines] == [
         ["a", "300.0", "50.00"],
-        ["a at step 0", "900.0", "–"],
         ["b", "300.0", "50.00"],
-        ["b at step 0", "250.0", "–"],
+        ["At step 0", "250 to 900", "–"],
     ]
     assert analysis.opening == [
-        "This study cannot tell: gFVD is not clearly better than at step 0 for b."
+        "This study cannot tell: the gFVD is not clearly better than at step 0 for b."
     ]
 
 

@@ -111,7 +111,7 @@ def test_a_pooled_claim_has_one_table_of_changes_even_without_a_verdict() -> Non
     question, found = two_sizes()
     question = replace(question, claims=question.claims * 2, inconclusive="It is too short.")
     _, table = changes_grids(analyse(question, found))
-    assert table.head.entries[0].text == "against Baseline with the same clips"
+    assert table.head.entries[0].text == "Compared with Baseline with the same clips"
     assert [(line.entries[0].text, line.entries[1].beside) for line in table.lines] == [
         ("+ predictive, 64", "2 of 2 seeds"),
         ("+ predictive, 128", "2 of 2 seeds"),
@@ -124,7 +124,7 @@ def test_a_pair_that_is_not_there_is_named_with_its_place() -> None:
     question, found = two_sizes()
     (answer,) = answer_claims(question, cells_of(question, found[:-1]))
     assert answer.effect is not None and len(answer.effect.pairs) == 3
-    assert answer.gaps == ("+ predictive, 128, seed 1 is not there yet",)
+    assert answer.gaps == ("+ predictive, 128, seed 1 has not finished",)
 
 
 @pytest.mark.parametrize(
@@ -140,8 +140,8 @@ def test_without_a_common_seed_nothing_can_be_said() -> None:
     answer, _ = answers(BEFORE[0], AFTER[1])
     assert (answer.verdict, answer.effect) == ("open", None)
     assert answer.gaps == (
-        "+ predictive, seeds 0 and 2 are not there yet",
-        "Baseline, seeds 1 and 2 are not there yet",
+        "+ predictive, seeds 0 and 2 have not finished",
+        "Baseline, seeds 1 and 2 have not finished",
     )
 
 

@@ -32,7 +32,7 @@ def related(quality: Callable[[int, int], float], *, arms: int = 5) -> Related:
     ]
     analysis = analyse(study, outcomes)
     assert analysis.related is not None
-    assert analysis.related.sentence == analysis.sentences[-1]
+    assert analysis.related.sentence == analysis.sentences[0]
     return analysis.related
 
 

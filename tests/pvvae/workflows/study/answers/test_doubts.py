@@ -51,8 +51,8 @@ def outcomes(*, defect=-0.1, start=-0.1, gfvd_start=900.0):
 def test_rows_that_learn_and_a_separated_control_allow_conclusions():
     analysis = analyse(STUDY, outcomes())  # the defect is no better than its step 0, and may be
     assert [claim.verdict for claim in analysis.claims] == ["better", "no effect", "worse"]
-    assert analysis.opening[1].endswith("could have been found.")
-    assert analysis.opening[2].startswith("Positive control: the defect lowers motion explained")
+    assert "these runs could have shown one of" in analysis.opening[1]
+    assert analysis.opening[2].startswith("Positive control: The defect lowers the motion")
 
 
 @pytest.mark.parametrize(
@@ -65,7 +65,7 @@ def test_rows_that_learn_and_a_separated_control_allow_conclusions():
         (
             STUDY,
             outcomes(start=0.2, gfvd_start=300.0),
-            "motion explained is not clearly better than at step 0 for",
+            "the motion explained is not clearly better than at step 0 for",
         ),
         (replace(STUDY, inconclusive="the <warp> decides"), outcomes(), "the "),
     ],
@@ -74,11 +74,11 @@ def test_a_page_that_cannot_tell_opens_with_that_and_concludes_nothing(
     study, found, reason, tmp_path
 ):
     page = write_study_page(study, found, tmp_path).read_text()
-    assert page.partition('<ul class="answers">')[2].startswith(
-        f"<li>This study cannot tell: {reason}"
+    assert page.partition('<div class="lead">')[2].startswith(
+        f"<p>This study cannot tell: {reason}"
     )
     assert "<warp>" not in page
-    assert "the change raises" not in page + (tmp_path / "study.md").read_text()
+    assert "The change raises" not in page + (tmp_path / "study.md").read_text()
     assert 'class="best"' not in page
     claims = json.loads((tmp_path / "study.json").read_text())["claims"]
     assert [claim["verdict"] for claim in claims[:2]] == ["open", "open"]
@@ -93,7 +93,7 @@ def test_a_reason_that_holds_for_several_measures_is_given_once():
 def test_a_further_measure_that_was_not_learned_leaves_only_its_own_claim_open():
     analysis = analyse(STUDY, outcomes(gfvd_start=300.0))
     assert [claim.verdict for claim in analysis.claims] == ["better", "open", "worse"]
-    assert "no conclusion since gFVD is not clearly better than at step 0" in analysis.opening[1]
+    assert "cannot be judged by the gFVD, since it is not clearly better" in analysis.opening[1]
 
 
 @pytest.mark.parametrize(("start", "has_law"), [(lambda v: 1.05 * v, False), (lambda v: 2e3, True)])
@@ -106,7 +106,7 @@ def test_a_curve_that_its_step_0_explains_gets_no_law(start, has_law, tmp_path):
     page = write_study_page(scaling_question(), found, tmp_path).read_text()
     assert ("following a power law" in page) == has_law
     assert ("cannot tell how with prediction scales" in page) != has_law
-    assert ">step 0<" in (tmp_path / "plots/scaling-law.svg").read_text()
+    assert page.count("At step 0") == 1
 
 
 @pytest.mark.parametrize("seeds", [2, 3, 10])
@@ -134,5 +134,5 @@ def test_a_main_measure_that_was_not_learned_withholds_only_itself(tmp_path):
     analysis = analyse(STUDY, outcomes(start=0.2))
     assert [claim.verdict for claim in analysis.claims] == ["open", "no effect", "worse"]
     page = write_study_page(STUDY, outcomes(start=0.2), tmp_path).read_text()
-    assert "No verdict on motion explained" in page and "no effect on" in page
-    assert "This study cannot tell" not in page and "the change raises" not in page
+    assert "no verdict on the motion explained" in page and "no clear effect on" in page
+    assert "This study cannot tell" not in page and "The change raises" not in page

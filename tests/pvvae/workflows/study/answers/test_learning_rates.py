@@ -32,16 +32,17 @@ def test_the_effect_is_given_at_each_arm_s_rate():
     found = analysed({CNN: 20.0, VIT: 22.0, CNN_MOVED: 9.0, VIT_MOVED: 19.0})
     assert not found.doubts  # a cell need not learn at a rate that is not its own
     assert (
-        "With shared learning rates, the Transformer changes PSNR not by +2.1 dB [1.9, 2.3] but by "
-        "−0.9 dB [−1.1, −0.7] at the rates of CNN, and by +13.1 dB [12.9, 13.3] at the rates of "
+        "With shared learning rates, the Transformer changes the PSNR not by +2.1 dB "
+        "(95% interval: 1.9 dB to 2.3 dB) but by −0.9 dB (95% interval: −1.1 dB to −0.7 dB) at the "
+        "rates of CNN, and by +13.1 dB (95% interval: 12.9 dB to 13.3 dB) at the rates of "
         "Transformer."
-    ) in found.opening
+    ) in found.sentences
     (warning,) = edge_warnings(found.sweeps)
     assert "of Transformer, 0.004, is the highest" in warning
 
 
 def test_a_missing_cell_and_equal_rates_are_said():
     found = analysed({CNN: 20.0, VIT: 22.0, VIT_MOVED: 19.0})
-    assert any("unknown amount (see Runs) at the rates of Transformer" in s for s in found.opening)
+    assert any("unknown amount at the rates of Transformer" in s for s in found.sentences)
     same = analysed({CNN: 20.0, VIT: 22.0}, rates=(1e-3, 1e-3))
     assert sum("chose the same learning rates" in sentence for sentence in same.sentences) == 1

@@ -9,6 +9,7 @@ from pathlib import Path
 
 import pytest
 
+from launchers.status.unneeded import WHOLE
 from pvvae.workflows.report import without_times
 from pvvae.workflows.report.runs.page import VOID
 from pvvae.workflows.study.analysis import analyse
@@ -23,6 +24,7 @@ from tests.pvvae.workflows.study.made_up import (
     BASELINE,
     CLAIM,
     GFVD_ENTRY,
+    PREDICTIVE,
     QUESTION,
     cost_outcomes,
     cost_question,
@@ -252,6 +254,21 @@ def test_no_table_for_a_paper_has_more_than_eight_columns_and_no_measure_is_lost
         assert [text for head in heads for text in head[1:]] == [names[-1], *names[:-1]]
 
 
+@pytest.mark.parametrize("cells", [(), (BASELINE,)], ids=["two rows", "one row"])
+def test_pvvae_status_can_tell_a_finished_study_by_its_standing(cells):
+    question = replace(QUESTION, cells=cells, claims=())
+    found = [one for arm in question.arms for one in outcomes(arm, [1.0, 2.0, 3.0])]
+    assert WHOLE.search(analyse(question, found).standing)
+    assert not WHOLE.search(analyse(question, found[1:]).standing)
+
+
+def test_a_small_change_keeps_its_decimal_however_wide_its_interval_is():
+    found = outcomes(BASELINE, [1.0] * 3, [30.0] * 3)
+    found += outcomes(PREDICTIVE, [1.0] * 3, [29.6, 30.6, 31.6])
+    sentence = analyse(QUESTION, found).claims[1].sentence
+    assert "0.6 dB (95% interval: −1.9 dB to 3.1 dB)" in sentence
+
+
 def test_a_study_without_claims_names_its_best_row():
     first, _ = analyse(replace(QUESTION, claims=()), whole_study()).opening
     assert first == "The best mean gFVD is 180.4 for + predictive, followed by 200 for Baseline."
@@ -274,7 +291,7 @@ def test_outcomes_of_no_arm_are_listed_apart(tmp_path: Path) -> None:
     other = replace(whole_study()[0], arm={"method": "gone"})
     page = write_study_page(QUESTION, [*whole_study(), other], tmp_path).read_text()
     assert "Not of this study, and left out" in page
-    assert "gone" in page.split("left out")[1]
+    assert "gone" in page.split("and left out")[1]
 
 
 def test_quality_is_drawn_against_whatever_a_study_names(tmp_path: Path) -> None:

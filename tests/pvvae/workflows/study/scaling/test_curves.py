@@ -180,3 +180,14 @@ def test_the_gain_is_that_of_the_curve_that_a_claim_tests():
     assert analyse(study, outcomes).opening[0].startswith("The gain of A over B grows")
     first = analyse(replace(study, claims=(claim,)), outcomes).opening[0]
     assert first.startswith("The gain of B over A shrinks")
+
+
+def test_the_gain_is_also_given_without_the_sizes_at_which_a_run_learned_nothing():
+    study, outcomes = two_curves(1.0, level=0.5)
+    for one in outcomes:
+        one.values["gfvd_untrained"] = 8.0
+        if one.arm["videos"] == "1":
+            one.values["gfvd"] = 8.0
+    whole, learned, _ = analyse(study, outcomes).opening
+    assert whole.startswith("The gain of B over A grows")
+    assert learned.startswith("Without the rows of 1 source") and "not clearly change" in learned

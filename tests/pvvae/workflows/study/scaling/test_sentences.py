@@ -118,8 +118,8 @@ def _relations() -> Iterator[tuple[str, str]]:
     for case, (before, after) in cases.items():
         found = outcomes(BASELINE, before, [30.0, 31.0, 32.0])
         found += outcomes(PREDICTIVE, after, [33.0, 34.0, 35.0])
-        yield case, analyse(question, found).sentences[-1]
-    yield "too few runs for a relation", analyse(question, found[:2]).sentences[-1]
+        yield case, analyse(question, found).sentences[0]
+    yield "too few runs for a relation", analyse(question, found[:2]).sentences[0]
 
 
 def _standings() -> Iterator[tuple[str, str]]:
