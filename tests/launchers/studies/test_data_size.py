@@ -89,7 +89,7 @@ def test_it_prints_its_answer_and_stays_finished_on_a_freed_disk(pipeline, monke
     run_in_this_process(monkeypatch)
     words, folder = ["study", str(STUDY), "p", "seeds=[0]"], Path("runs/studies/data_size/from_p")
     assert cli.main(words) == 0
-    assert "VAE" in capsys.readouterr().out.splitlines()[-2]
+    assert "source video" in capsys.readouterr().out.rpartition("index.html")[2]
     outcomes = read_outcomes(folder)
     assert sorted(one.data["videos"] for one in outcomes) == [1, 2, 4, 8, 16]
     for one in ("p", str(folder)):

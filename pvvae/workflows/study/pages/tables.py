@@ -448,10 +448,16 @@ def _plain_relation(analysis: Analysis) -> dict[str, Any] | None:
 
 
 def runs_csv(analysis: Analysis) -> str:
-    """The text of ``runs.csv``, with one line for each outcome."""
+    """The text of ``runs.csv``, with one line for each outcome.
+
+    Where names would repeat, a factor's gets the suffix ``_label`` and a cost's gets ``_cost``.
+    """
     factors, measures = list(analysis.study.factors), list(analysis.study.measures)
     data = data_columns(analysis)
-    head = [*factors, "seed", "state", *measures, *data, *COSTS, "machine", "why"]
+    has_latent = any(one.latent for cell in analysis.cells for one in cell.outcomes.values())
+    costs = [f"{cost}_cost" if cost in measures else cost for cost in COSTS]
+    head = ["seed", "state", *measures, *data, *costs, "machine", "why", *["latent"] * has_latent]
+    head[:0] = [f"{factor}_label" if factor in head else factor for factor in factors]
     rows: list[Sequence[object]] = [head]
     for cell in analysis.cells:
         for outcome in _all(cell.outcomes):
@@ -466,6 +472,7 @@ def runs_csv(analysis: Analysis) -> str:
                     *(outcome.costs.get(name, "") for name in COSTS),
                     outcome.machine,
                     why,
+                    *[outcome.latent] * has_latent,
                 ]
             )
     return csv_table(rows)

@@ -17,7 +17,7 @@ from pvvae.workflows.study.outcomes import Outcome
 from pvvae.workflows.study.pages import plots, power_law
 from pvvae.workflows.study.pages.drawing import finished
 from pvvae.workflows.study.pages.page import write_study_page
-from pvvae.workflows.study.pages.tables import changes_grids, further_grids, means_grid
+from pvvae.workflows.study.pages.tables import changes_grids, further_grids, means_grid, runs_csv
 from pvvae.workflows.study.spec.entries import Answer, MeasureEntry
 from pvvae.workflows.study.spec.study import Study
 from tests.pvvae.workflows.study.made_up import (
@@ -267,6 +267,15 @@ def test_a_small_change_keeps_its_decimal_however_wide_its_interval_is():
     found += outcomes(PREDICTIVE, [1.0] * 3, [29.6, 30.6, 31.6])
     sentence = analyse(QUESTION, found).claims[1].sentence
     assert "0.6 dB (95% interval: −1.9 dB to 3.1 dB)" in sentence
+
+
+def test_the_csv_names_no_two_columns_alike_and_has_the_latents():
+    factors, measures = {"steps": QUESTION.factors["method"]}, {"speed": GFVD_ENTRY}
+    question = replace(QUESTION, factors=factors, measures=measures, claims=())
+    one = replace(whole_study()[0], arm={"steps": "Baseline"}, values={"speed": 2.0}, latent="t4")
+    (row,) = csv.DictReader(runs_csv(analyse(question, [one])).splitlines())
+    names = ("steps_label", "steps", "speed", "speed_cost", "latent")
+    assert [row[name] for name in names] == ["Baseline", "640.0", "2.0", "", "t4"]
 
 
 def test_a_study_without_claims_names_its_best_row():
