@@ -238,7 +238,7 @@ def test_a_rate_at_the_edge_is_named_once_with_a_key_of_the_users_file(study, tm
         outcomes.append(replace(one, sweeps={"trunk": choice, "branch": choice}))
     write_study_page(study, outcomes, tmp_path)
     page = (tmp_path / "study.md").read_text()
-    (warning,) = (line for line in page.splitlines() if line.startswith("Warning: the best"))
+    (warning,) = (line for line in page.splitlines() if line.startswith("- The best learning rate"))
     assert "of VAE 64, 0.004, is the highest" in warning and warning.endswith("vae.optimizer.lr.")
 
 

@@ -252,8 +252,8 @@ def _digits(change: float, effect: Effect) -> str:
     """Round a change to the places that its interval and its own size call for.
 
     The interval's half-width and both its ends keep a significant digit. However wide the interval
-    is, a small difference keeps a decimal, so that 0.6 dB does not become 1 dB. Without an interval, a
-    change has two significant digits.
+    is, a small difference keeps a decimal, so that 0.6 dB does not become 1 dB. Without an
+    interval, a change has two significant digits.
     """
     scale = 100.0 if effect.relative else 1.0
     size = scale * abs(effect.change)

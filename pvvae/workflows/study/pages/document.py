@@ -25,6 +25,7 @@ from pvvae.workflows.report.tables.formats import (
     printed,
 )
 from pvvae.workflows.report.tables.grid import Grid
+from pvvae.workflows.study.answers.wording import capitalised
 from pvvae.workflows.study.pages.drawing import Plot, added_style, write_plot_files
 
 
@@ -80,8 +81,9 @@ def write_document(document: Document, folder: Path) -> Path:
         ConfigError: if the files cannot be written.
     """
     first = [document.plot] if document.plot else []
+    warnings = [capitalised(line.removeprefix("Warning: ")) for line in document.warnings]
     parts = [
-        Part(key="warnings", head="Warnings", sentences=document.warnings),
+        Part(key="warnings", head="Warnings", sentences=warnings),
         Part(key="design", head="Design", text=document.note),
         *(replace(one, plots=[p for p in one.plots if p not in first]) for one in document.parts),
     ]

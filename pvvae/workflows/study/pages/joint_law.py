@@ -454,7 +454,7 @@ def write_law_page(
         standing=standing(cells),
         is_whole=all(len(law.runs) >= law.planned for law in laws),
         warnings=[
-            *(f"Warning: {line}" for line in short_sweep_warnings(study)),
+            *short_sweep_warnings(study),
             *law_edge_warnings(study, cells),
         ],
         note=study.note,
