@@ -291,8 +291,8 @@ def _notes(real: Tensor, generated: Tensor) -> list[str]:
     fewest = min(len(real), len(generated))
     if fewest < NUM_FEATURES:
         notes.append(
-            f"{fewest} clips, fewer than I3D's {NUM_FEATURES} features: biased upwards, "
-            "compare at equal numbers only"
+            f"{fewest} clips, fewer than I3D's {NUM_FEATURES} features, so the value is too "
+            "high and comparable only at the same number of clips"
         )
     for name, rows in (("real", real), ("generated", generated)):
         if bool((rows == rows[0]).all()):

@@ -143,8 +143,8 @@ class InceptionScore:
         if num >= self.classifier.classes:
             return None
         return (
-            f"{num} clips, fewer than {self.classifier.classes} classes: "
-            f"it cannot exceed {-(-num // splits)}"
+            f"{num} clips, fewer than {self.classifier.classes} classes, "
+            f"so the score cannot exceed {-(-num // splits)}"
         )
 
     def protocol(self) -> dict[str, str | int | dict[str, str]]:

@@ -528,7 +528,7 @@ def _replaced(stored: Any, current: Any, path: list[str], *, stated: bool) -> An
     key, *rest = path
     if key == "name" and stored.get(key) != current.get(key):
         return current  # another network has other keys
-    if key == "deepspeed" and key not in current:  # the user no longer gives the file
+    if key in ("deepspeed", "clip_step") and key not in current:  # the user no longer gives it
         return {name: value for name, value in stored.items() if name != key}
     if key not in current or (rest and key not in stored and not stated):
         return stored

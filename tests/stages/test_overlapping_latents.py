@@ -80,6 +80,9 @@ def test_a_resumed_run_and_two_processes_store_the_same_latents():
     Path("records").rename(records)
     train("latents", *words)
     assert files() == whole
+    for without in ([], ["clip_step=null"]):
+        with pytest.raises(ConfigError, match="clip_step"):
+            train("latents", *words[1:], *without)
     config, paths = Path("latents.yaml").resolve(), [f"train={Path('data').resolve()}"]
     paths.append(f"run={Path('two').resolve()}")
     run_group(["-m", "stages", str(config), *words, *paths], processes=2)

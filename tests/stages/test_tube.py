@@ -46,7 +46,7 @@ def test_it_learns_its_classes_and_the_page_opens_with_the_copies(capsys):
     labels = json.loads(Path("runs/made/labels.json").read_text())
     assert [one.source.partition("/")[0] for one in read_nearest(Path("runs/made"))] == labels
     page = report_page(Path("runs"))
-    assert page.index("nearest training clip") < page.index('class="lead"')
+    assert page.index("nearest training clip") < page.index("</section>")
 
 
 def test_a_resumed_run_keeps_its_fit_and_its_average():

@@ -105,7 +105,10 @@ def distance(real: Tensor, made: Tensor, *, paired: bool, seed: int) -> Value:
     value = frechet_distance(real, made)
     ends = jackknife_interval(value, frechet_distance, real, made, paired=paired, seed=seed)
     fewest, width = min(len(real), len(made)), real.shape[1]
-    note = f"{fewest} clips, fewer than the {width} features: compare at equal numbers only"
+    note = (
+        f"{fewest} clips, fewer than the {width} features, so the value is comparable only at the "
+        "same number of clips"
+    )
     return Value(
         value=value,
         interval=None if ends is None else (max(ends[0], 0.0), ends[1]),

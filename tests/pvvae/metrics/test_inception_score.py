@@ -87,7 +87,7 @@ def test_each_score_has_an_interval_and_few_clips_a_note():
         low, high = value.interval or (math.inf, -math.inf)
         assert 1.0 <= low < (value.value or 0.0) < high
     assert score.compute()["is_i3d_k400"].note == (
-        "64 clips, fewer than 400 classes: it cannot exceed 7"
+        "64 clips, fewer than 400 classes, so the score cannot exceed 7"
     )
 
 
