@@ -40,13 +40,15 @@ def network_digest(network: "nn.Module", settings: object) -> str:
     from arch.registry import SHIPPED
 
     digest = hashlib.sha256(json.dumps(settings, sort_keys=True, default=str).encode())
-    for name, value in sorted([*network.named_parameters(), *network.named_buffers()]):
-        digest.update(name.encode())
-        digest.update(value.detach().cpu().contiguous().flatten().view(torch.uint8).numpy().data)
+    for name, value in sorted(network.state_dict().items()):
+        if isinstance(value, torch.Tensor):
+            digest.update(name.encode())
+            digest.update(value.cpu().contiguous().flatten().view(torch.uint8).numpy().data)
     for kind in dict.fromkeys(type(module) for module in network.modules()):
         with suppress(OSError, TypeError):  # a class may have no file
             file = Path(inspect.getfile(kind))
-            if not kind.__module__.startswith((*SHIPPED, "torch.", "diffusers.")):
+            is_library = not {"site-packages", "dist-packages"}.isdisjoint(file.parts)
+            if not (is_library or kind.__module__.startswith(SHIPPED)):
                 digest.update(file.read_bytes())
     return digest.hexdigest()
 
