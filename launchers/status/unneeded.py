@@ -56,7 +56,7 @@ LOSSES = {
 }
 """The kinds of files in the order of their deletion, and what is lost with each."""
 WHOLE = re.compile(
-    r"^(\d+) of \1 runs .* are finished|^(?:All|The only) .* finished, .* \((\d+) of \2 runs\)\.$",
+    r"^(\d+) of \1 runs .* are finished|^\w.* finished, with .* \((\d+) of \2 runs\)\.$",
     re.MULTILINE,
 )
 """Matches the line in a study's report which says that all its runs are finished, in the wording of

@@ -1,6 +1,7 @@
 """The analysis of a study's outcomes: its answers in order, and the warnings that qualify them."""
 
 import math
+import re
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 from statistics import fmean
@@ -260,7 +261,7 @@ def analyse(study: Study, outcomes: Sequence[Outcome], *, command: str = "") -> 
 
 
 def _with_stored_labels(study: Study, cells: Sequence[Condition]) -> Study:
-    """Fill in missing labels, units and directions from those that metric plugins stored."""
+    """Complete the measures with what metric plugins stored, and with labels for sentences."""
     stored = {k: v for cell in cells for outcome in cell.sound for k, v in outcome.labels.items()}
     measures = dict(study.measures)
     for name in stored.keys() & measures.keys():
@@ -271,7 +272,12 @@ def _with_stored_labels(study: Study, cells: Sequence[Condition]) -> Study:
             unit=words["unit"] if given.unit is None else given.unit,
             better=given.better or ("higher" if words["better"] == "higher" else "lower"),
         )
-    return replace(study, measures=measures) if stored else study
+    for name, given in measures.items():
+        # The catalog's labels are headings, but here they stand in sentences too.
+        label = given.measure(name).label
+        if given.label is None and (word := re.match(r"(held-out )?[A-Z][a-z]+\b", label)):
+            measures[name] = replace(given, label=word[0].lower() + label[word.end() :])
+    return study if measures == study.measures else replace(study, measures=measures)
 
 
 # --- Warnings that a gFVD may measure only the decoder

@@ -184,7 +184,8 @@ def standing(cells: Sequence[Condition]) -> str:
     stale = sum(bool(outcome.stale and not outcome.failed) for outcome in outcomes)
     rows, seeds = counted(len(cells), "rows"), counted(asked / max(len(cells), 1), "seeds")
     if sound == asked:
-        whole = f"All {rows} have finished, with {seeds} each"
+        whole = f"{'Both rows' if len(cells) == 2 else f'All {rows}'} have finished"
+        whole += f", with {seeds} each"
         if len(cells) == 1:
             whole = f"The only row has finished, with {seeds}"
         return f"{whole} ({sound} of {asked} runs)."

@@ -144,7 +144,7 @@ def test_on_the_balls_the_page_opens_with_the_steps_and_every_seed_counts():
     assert steps["Recoded control"].effect.change == pytest.approx(2.0)
     null = steps["Differences only"]
     assert null.never == (4, 5) and null.effect.change == pytest.approx(0, abs=1e-9)
-    assert "Paper's objective needs 52% fewer steps" in found.opening[0]
+    assert "“Paper's objective” needs 52% fewer steps" in found.opening[0]
 
 
 def test_a_factor_may_name_the_videos_and_the_variables():

@@ -50,7 +50,7 @@ def test_a_study_of_sizes_has_a_law_for_every_curve() -> None:
     }
     assert list(analysis.laws.differences) == [("without prediction", "with prediction")]
     assert [seen.steps for seen in analysis.laws.repetitions] == [(640.0, 640.0)] * 6
-    assert analysis.opening[0].startswith("The gain of with prediction over without prediction")
+    assert analysis.opening[0].startswith("The gain of “with prediction” over “without")
 
 
 def test_sizes_that_failed_leave_a_study_that_still_speaks() -> None:

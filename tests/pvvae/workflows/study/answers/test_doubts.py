@@ -105,7 +105,7 @@ def test_a_curve_that_its_step_0_explains_gets_no_law(start, has_law, tmp_path):
     ]
     page = write_study_page(scaling_question(), found, tmp_path).read_text()
     assert ("following a power law" in page) == has_law
-    assert ("cannot tell how with prediction scales" in page) != has_law
+    assert ("cannot tell how “with prediction” scales" in page) != has_law
     assert page.count("At step 0") == 1
 
 

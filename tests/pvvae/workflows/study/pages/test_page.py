@@ -280,7 +280,7 @@ def test_the_csv_names_no_two_columns_alike_and_has_the_latents():
 
 def test_a_study_without_claims_names_its_best_row():
     first, _ = analyse(replace(QUESTION, claims=()), whole_study()).opening
-    assert first == "The best mean gFVD is 180.4 for + predictive, followed by 200 for Baseline."
+    assert first == "The best mean gFVD is 180.4 for “+ predictive”, followed by 200 for Baseline."
 
 
 def test_curves_are_drawn_over_gpu_hours_where_these_are_known(tmp_path: Path) -> None:
