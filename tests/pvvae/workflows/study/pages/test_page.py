@@ -226,7 +226,7 @@ def test_curves_are_means_with_bands_in_the_range_of_the_results(tmp_path, drawn
         assert len({(line.get_marker(), line.get_linestyle()) for line in axes.lines}) == 4
         assert axes.get_ylabel() == "gFVD" and axes.get_xlabel()
     page = (tmp_path / "study.md").read_text()
-    assert page.count("step 0") == 1 and "| *At step 0* | *9,000* |" in page
+    assert page.count("step 0") == 1 and "| *At step 0* | *–* | *9,000* |" in page
 
 
 def test_every_further_measure_of_a_scaling_study_is_tabulated_and_drawn(tmp_path, drawn):
