@@ -11,6 +11,7 @@ from pvvae import config as codec
 from pvvae.config.layers import Change, user_wins
 from pvvae.errors import ConfigError, prefixed, quoted
 from pvvae.run.data_seen import value_at
+from pvvae.run.fingerprints import plugin_in_run
 from pvvae.run.folder import is_run, read_config, run_of
 from pvvae.run.interface import VAES
 
@@ -76,7 +77,17 @@ def _stored(model: str) -> dict[str, Any]:
 
 
 def _plugins(model: str) -> dict[str, Any]:
-    return {"plugins": plugins} if (plugins := _stored(model).get("plugins")) else {}
+    from pvvae.pretrained.box import resolve_vae
+
+    if not (names := _stored(model).get("plugins")):
+        return {}
+
+    def found(name: str) -> str:
+        file = plugin_in_run(run_of(resolve_vae(model)[1]), name)
+        # A name that already means this file stays, so that begun pipelines keep their configs.
+        return name if Path(name).resolve() == file.resolve() else str(file)
+
+    return {"plugins": list(map(found, names))}
 
 
 def with_discriminator_of(stage: Stage, model: str) -> Stage:

@@ -516,7 +516,18 @@ def stored_settings(
         settings = _replaced(settings, current, key.split("."), stated=False)
     for key in (*before, *request.stated):
         settings = _replaced(settings, current, key.split("."), stated=True)
+    for key in request.stated:  # a config leaves some keys out while they have their default
+        if layers.found_at(current, key) is layers.ABSENT:
+            settings = _without(settings, key.split("."))
     return settings
+
+
+def _without(stored: Any, path: list[str]) -> Any:
+    if not isinstance(stored, Mapping) or path[0] not in stored:
+        return stored
+    if len(path) == 1:
+        return {name: value for name, value in stored.items() if name != path[0]}
+    return {**stored, path[0]: _without(stored[path[0]], path[1:])}
 
 
 def _replaced(stored: Any, current: Any, path: list[str], *, stated: bool) -> Any:

@@ -49,6 +49,16 @@ def test_a_run_keeps_the_values_of_a_file_that_was_taken_for_ours(checkout):
         program.resume(own(4), {}).already_finished()
 
 
+def test_setting_a_key_back_to_a_default_that_is_not_stored_is_a_change():
+    path, sets = find_config("configs/tiny/vit/predictive.yaml"), {"objective.max_gan_scale": 3.0}
+    stage = program.resume(path, sets)
+    begin(stage.config, "0.9.0", request=vars(stage.request))
+    assert program.resume(path, {}).config == stage.config
+    default = program.load(path, [])[1].objective.max_gan_scale
+    with pytest.raises(ConfigError, match=r"max_gan_scale: 3\.0 != "):
+        program.resume(path, {"objective.max_gan_scale": default}).already_finished()
+
+
 def study(name, words, seeds):
     return read(find_config(name), [*words.split(), "folder=study"], seeds=seeds, only=None)
 

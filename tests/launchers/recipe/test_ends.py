@@ -5,12 +5,17 @@ import random
 from pathlib import Path
 
 import pytest
+import yaml
 from PIL import Image
 
 from launchers import cli
+from launchers.recipe.ends import network_of
+from pvvae.config.codec import SHIPPED_CONFIGS
 from pvvae.config.layers import ORIGINS
 from pvvae.errors import ConfigError
+from pvvae.files import write_text
 from pvvae.run.folder import read_config
+from stages import program
 from tests.launchers.pipelines.pipelines import TWO_STEPS, run_stages_here
 from tests.launchers.recipe.conftest import paper, write_videos
 from tests.stages.tiny_text import write_encoder
@@ -48,6 +53,17 @@ def test_a_pipeline_stops_goes_on_and_is_fine_tuned(started, capsys):
     assert starts == ["runs/vit_two/decoder_finetune", f"{tuned}/predictive", None]
     assert cli.main(["compare", "runs/vit_two", str(tuned)]) == 0
     assert "optimizer.lr of predictive is 0.008 in vit_two, 0.0001" in capsys.readouterr().out
+
+
+def test_a_plugin_that_was_typed_for_a_given_run_is_found_from_another_folder(monkeypatch):
+    plugin, given = Path("typed_plugin.py").resolve(), Path("runs/given").resolve()
+    plugin.write_text("")
+    config = program.load(SHIPPED_CONFIGS / "tiny/vit/predictive.yaml", ["run=runs/given"])[1]
+    stored = program.resolved(config) | {"plugins": [plugin.name]}
+    write_text(given / "config.yaml", yaml.safe_dump(stored))
+    assert network_of("runs/given")["plugins"] == [plugin.name]
+    monkeypatch.chdir("videos")
+    assert network_of(str(given))["plugins"] == [str(plugin)]
 
 
 def test_a_given_vae_is_not_trained(started):
