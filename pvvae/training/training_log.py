@@ -12,6 +12,7 @@ from tqdm import tqdm
 from pvvae import distributed
 from pvvae.errors import ConfigError
 from pvvae.run import checkpoints
+from pvvae.run.data_seen import value_at
 from pvvae.run.declarations import NEW_DATA_STEP, read_provenance
 from pvvae.run.folder import read_config, read_metrics, run_of
 from pvvae.run.progress import say, say_step
@@ -63,7 +64,7 @@ class TrainingLog:
         """Rebuild the collapse detector from the run's stored log."""
         start = read_provenance(self._run.folder).get(NEW_DATA_STEP, 0)
         config = read_config(self._run.folder)
-        decay = _section(config, "engine").get("ema_decay")
+        decay = value_at(config, "engine.ema_decay")
         self.collapse = CollapseDetector(
             gan_start=gan_start,
             start=start,
@@ -71,7 +72,7 @@ class TrainingLog:
             pretrained=bool(config.get("init")),
             ema_steps=0.0 if decay is None else 1 / max(1 - decay, 1e-9),
             kl_weight_rose=_kl_weight_rose(config),
-            predicts=_section(config, "objective").get("max_drop_ratio") != 0,
+            predicts=value_at(config, "objective.max_drop_ratio") != 0,
         )
         self.collapse.replay(read_metrics(self._run.folder), every=evaluate_every)
 
@@ -138,19 +139,12 @@ class TrainingLog:
         return self._trainer.quarantine.settle(self._run.folder, done, share=share)
 
 
-def _section(config: Mapping[str, Any], name: str) -> Mapping[str, Any]:
-    """A section of a run's config; empty if it has none, as a user's own stage may."""
-    section = config.get(name)
-    return section if isinstance(section, Mapping) else {}
-
-
 def _kl_weight_rose(config: Mapping[str, Any]) -> bool | None:
     """Whether the KL term weighs more than in the run that ``init`` names; None if unknown."""
-    own = _section(config, "objective")
-    if not (own.get("weight_kl") and config.get("init")):
+    if not (value_at(config, "objective.weight_kl") and config.get("init")):
         return False
     try:  # exported and foreign weights do not say how they were trained
-        earlier = read_config(run_of(Path(config["init"])))["objective"]
+        own, earlier = config["objective"], read_config(run_of(Path(config["init"])))["objective"]
         new, old = own["weight_kl"], earlier["weight_kl"]
         return bool(new > old or new * earlier["weight_rec"] > old * own["weight_rec"])
     except (ConfigError, OSError, KeyError, TypeError):
