@@ -1,6 +1,7 @@
 """Studies: experiments that repeat a pipeline over conditions and seeds, and compare the results.
 
-A cell, or arm, is one value of every factor. An outcome is what one cell measured with one seed.
+A cell, or arm, is one value of every factor; pages call it a row. An outcome is what one cell
+measured with one seed.
 Begin with ``spec/study.py``, which shows a study's file, and then ``analyse`` in ``analysis.py``.
 
 - ``spec`` reads the file and expands it into runs. ``answerable.py`` checks beforehand that the
@@ -9,6 +10,7 @@ Begin with ``spec/study.py``, which shows a study's file, and then ``analyse`` i
   ``cells.py`` groups the outcomes by cell.
 - ``statistics`` computes effects and intervals, and ``answers`` turns them into verdicts.
 - ``scaling`` fits scaling laws and states what they show.
+- ``wording.py`` writes the numbers, intervals and names of all sentences.
 - ``pages`` writes the study's page, plots and data files.
 
 Nothing here starts a run. ``launchers/studies`` does that, on this machine or on Slurm.

@@ -12,7 +12,6 @@ from pvvae.workflows.study.answers.claims import (
     Answered,
     Related,
     answer_claims,
-    plain_minus,
     relate,
 )
 from pvvae.workflows.study.answers.cost_comparison import (
@@ -31,7 +30,6 @@ from pvvae.workflows.study.answers.doubts import (
     withheld_measures,
 )
 from pvvae.workflows.study.answers.learning_rates import Swept, shared_rate_sentences, sweeps_of
-from pvvae.workflows.study.answers.wording import named, with_space
 from pvvae.workflows.study.cells import Condition, cells_of, foreign, listed, standing
 from pvvae.workflows.study.outcomes import Arm, Outcome, arm_name, loss_format
 from pvvae.workflows.study.scaling.curves import ScalingAnswer, answer_scaling
@@ -43,6 +41,7 @@ from pvvae.workflows.study.spec.entries import (
     references,
 )
 from pvvae.workflows.study.spec.study import Study
+from pvvae.workflows.study.wording import named, plain_minus, with_space
 
 COLOURS = 240
 """Number of colours that the report's plots can refer to."""

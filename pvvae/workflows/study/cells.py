@@ -5,10 +5,10 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 
 from pvvae.workflows.evaluate.timing.rounds import in_words, is_crowded
-from pvvae.workflows.study.answers.wording import counted
 from pvvae.workflows.study.outcomes import TRAINING_SECONDS, Arm, Outcome, Point, arm_name
 from pvvae.workflows.study.spec.entries import Measure, ValueReference
 from pvvae.workflows.study.spec.study import Study
+from pvvae.workflows.study.wording import counted
 
 
 @dataclass(frozen=True, kw_only=True)

@@ -5,7 +5,13 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import Literal
 
-from pvvae.workflows.study.answers.wording import (
+from pvvae.workflows.study.cells import Condition, cell_of, left_out
+from pvvae.workflows.study.outcomes import arm_name
+from pvvae.workflows.study.spec.entries import ClaimEntry, Measure, references
+from pvvae.workflows.study.spec.study import Study
+from pvvae.workflows.study.statistics.correlation import LEVEL, Estimate, Relation, relation
+from pvvae.workflows.study.statistics.effects import Effect, P, paired_effect
+from pvvae.workflows.study.wording import (
     capitalised,
     decimals,
     interval_words,
@@ -13,12 +19,6 @@ from pvvae.workflows.study.answers.wording import (
     plain_minus,
     with_space,
 )
-from pvvae.workflows.study.cells import Condition, cell_of, left_out
-from pvvae.workflows.study.outcomes import arm_name
-from pvvae.workflows.study.spec.entries import ClaimEntry, Measure, references
-from pvvae.workflows.study.spec.study import Study
-from pvvae.workflows.study.statistics.correlation import LEVEL, Estimate, Relation, relation
-from pvvae.workflows.study.statistics.effects import Effect, P, paired_effect
 
 # --- Runs and weights that all seeds of an arm share
 

@@ -12,7 +12,6 @@ from pvvae.workflows.study.answers.claims import (
     effect_of,
     sentence_of,
 )
-from pvvae.workflows.study.answers.wording import named
 from pvvae.workflows.study.cells import (
     Condition,
     cell_of,
@@ -32,6 +31,7 @@ from pvvae.workflows.study.statistics.equal_cost import (
     curves_of,
     time_of_curves,
 )
+from pvvae.workflows.study.wording import named
 
 # --- Equal cost and the Pareto front
 

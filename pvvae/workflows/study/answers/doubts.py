@@ -7,11 +7,11 @@ from statistics import fmean
 
 from pvvae.workflows.study.answers.claims import Answered, compared_cells, effect_of
 from pvvae.workflows.study.answers.learning_rates import own_rate_twin
-from pvvae.workflows.study.answers.wording import capitalised, named
 from pvvae.workflows.study.cells import Condition, listed
 from pvvae.workflows.study.outcomes import loss_format, size_name, size_of
 from pvvae.workflows.study.spec.entries import UNTRAINED, WHOLE, Measure
 from pvvae.workflows.study.spec.study import Study
+from pvvae.workflows.study.wording import capitalised, named
 
 
 def step_zero(cell: Condition, measure: Measure) -> dict[int, float]:

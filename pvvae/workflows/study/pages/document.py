@@ -4,6 +4,7 @@ A page opens with the answer, one figure and one table. All else follows under i
 """
 
 import re
+import textwrap
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 from html import escape
@@ -25,8 +26,14 @@ from pvvae.workflows.report.tables.formats import (
     printed,
 )
 from pvvae.workflows.report.tables.grid import Grid
-from pvvae.workflows.study.answers.wording import capitalised
 from pvvae.workflows.study.pages.drawing import Plot, added_style, write_plot_files
+from pvvae.workflows.study.pages.tables import narrowed
+from pvvae.workflows.study.wording import capitalised
+
+ANNOTATED_COLUMNS = 5
+"""The most columns of a further LaTeX table whose values have words beside them. Ours."""
+HEADING_LETTERS = 14
+"""The width of a column's heading in LaTeX. Ours: that of a mean with its interval."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -181,6 +188,26 @@ def _latex(document: Document, parts: Sequence[Part]) -> str:
         replace(grid, title=grid.title or part.head, remarks=grid.remarks or (part.lead,))
         for part in parts
         if part.is_for_papers
-        for grid in part.grids
+        for whole in part.grids
+        for grid in (narrowed(whole, ANNOTATED_COLUMNS) if _is_annotated(whole) else [whole])
     ]
-    return "\n".join(map(latex_table, grids))
+    return "\n".join(_with_stacked_heads(latex_table(grid)) for grid in grids)
+
+
+def _is_annotated(grid: Grid) -> bool:
+    return any(entry.beside for line in grid.lines for entry in line.entries)
+
+
+def _with_stacked_heads(table: str) -> str:
+    """Break the column headings of a LaTeX table into lines, so that it need not be shrunk."""
+    before, rule, rest = table.partition("\\toprule\n")
+    head, end, body = rest.partition(" \\\\\n\\midrule")
+    cells = []
+    for column, cell in enumerate(head.split(" & ")):
+        text, *arrow = re.split(r" (?=\$\\(?:up|down)arrow\$)", cell)
+        lines = textwrap.wrap(text, HEADING_LETTERS, break_long_words=False, break_on_hyphens=False)
+        stacked = "\\\\{}".join(lines) + "".join(f" {one}" for one in arrow)
+        side = "r" if column else "l"
+        stacked = rf"\begin{{tabular}}[b]{{@{{}}{side}@{{}}}}{stacked}\end{{tabular}}"
+        cells.append(stacked if len(lines) > 1 else cell)
+    return before + rule + " & ".join(cells) + end + body

@@ -27,9 +27,9 @@ from numpy.typing import NDArray
 from pvvae.files import write_bytes, write_text
 from pvvae.workflows.pages.svg import STYLE, STYLE_SHEET, captioned, stand_alone, svg_of, tick_label
 from pvvae.workflows.study.analysis import COLOURS
-from pvvae.workflows.study.answers.wording import capitalised
 from pvvae.workflows.study.spec.entries import Measure
 from pvvae.workflows.study.statistics.effects import mean_with_interval
+from pvvae.workflows.study.wording import capitalised
 
 # --- Colours beyond those of the style sheet
 

@@ -22,7 +22,6 @@ from pvvae.workflows.report.tables.grid import ABSENT, Grid, GridCell, Line
 from pvvae.workflows.study.analysis import SUMMARY_LINES
 from pvvae.workflows.study.answers.doubts import CANNOT_TELL
 from pvvae.workflows.study.answers.learning_rates import law_edge_warnings, short_sweep_warnings
-from pvvae.workflows.study.answers.wording import capitalised
 from pvvae.workflows.study.cells import cells_of, standing
 from pvvae.workflows.study.outcomes import Outcome, arm_name, plain_name
 from pvvae.workflows.study.pages.document import Document, Part, write_document
@@ -68,6 +67,7 @@ from pvvae.workflows.study.spec.law_study import (
     LawStudy,
 )
 from pvvae.workflows.study.spec.variations import at_length, near_width
+from pvvae.workflows.study.wording import capitalised
 
 # --- Plots
 

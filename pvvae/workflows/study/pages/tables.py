@@ -15,12 +15,12 @@ from pvvae.workflows.study.analysis import Analysis, measured_controls
 from pvvae.workflows.study.answers.claims import amount, compared_cells, ends_of, pooled_effect
 from pvvae.workflows.study.answers.cost_comparison import COSTS, shown, title
 from pvvae.workflows.study.answers.doubts import step_zero
-from pvvae.workflows.study.answers.wording import capitalised, decimals
 from pvvae.workflows.study.cells import Condition, cell_of
 from pvvae.workflows.study.outcomes import Outcome, arm_name, plain_outcome, size_name
 from pvvae.workflows.study.scaling.power_law import seen_size
 from pvvae.workflows.study.spec.entries import ClaimEntry, Measure, ValueReference
 from pvvae.workflows.study.statistics.effects import mean_with_interval
+from pvvae.workflows.study.wording import capitalised, decimals
 
 Pairs = Sequence[tuple[Condition, Condition]]
 """Cells, each with the cell that it is compared with."""
@@ -180,18 +180,18 @@ def changes_grids(analysis: Analysis) -> list[Grid]:
             grids.append(_changes(analysis, rows, against))
     pooled = {repr((c.arm, c.against, c.over)): c for c in study.comparisons if c.over}
     grids += [_pooled_changes(analysis, claim) for claim in pooled.values()]
-    return [part for grid in grids for part in _narrow(grid)]
+    return [part for grid in grids for part in narrowed(grid, MOST_COLUMNS)]
 
 
-def _narrow(grid: Grid) -> list[Grid]:
-    """Divide a table into several of at most ``MOST_COLUMNS``, each with the rows' names."""
+def narrowed(grid: Grid, columns: int) -> list[Grid]:
+    """Divide a table into several of at most so many columns, each with the rows' names."""
 
     def cut(line: Line, start: int) -> Line:
-        return replace(line, entries=(line.entries[0], *line.entries[start:][: MOST_COLUMNS - 1]))
+        return replace(line, entries=(line.entries[0], *line.entries[start:][: columns - 1]))
 
     return [
         replace(grid, head=cut(grid.head, at), lines=tuple(cut(line, at) for line in grid.lines))
-        for at in range(1, len(grid.head.entries), MOST_COLUMNS - 1)
+        for at in range(1, len(grid.head.entries), columns - 1)
     ]
 
 

@@ -10,7 +10,6 @@ import numpy as np
 from pvvae.errors import ConfigError
 from pvvae.workflows.study.answers.claims import change_words, effect_of, is_relative, sentence_of
 from pvvae.workflows.study.answers.doubts import curve_doubt, sized_cells, step_zero
-from pvvae.workflows.study.answers.wording import counted, named
 from pvvae.workflows.study.cells import Condition, listed
 from pvvae.workflows.study.outcomes import size_name
 from pvvae.workflows.study.scaling.power_law import (
@@ -49,6 +48,7 @@ from pvvae.workflows.study.scaling.stored_forecasts import (
 from pvvae.workflows.study.spec.entries import Measure
 from pvvae.workflows.study.spec.study import Study
 from pvvae.workflows.study.statistics.effects import Effect, paired_effect
+from pvvae.workflows.study.wording import counted, named
 
 # --- Whether the gain of one curve over another grows with the data
 

@@ -5,7 +5,6 @@ import shlex
 from collections.abc import Callable, Sequence
 from statistics import fmean
 
-from pvvae.workflows.study.answers.wording import interval_words, off_by
 from pvvae.workflows.study.cells import listed
 from pvvae.workflows.study.scaling.joint_law import Estimate
 from pvvae.workflows.study.scaling.joint_law_analysis import (
@@ -18,6 +17,7 @@ from pvvae.workflows.study.scaling.joint_law_analysis import (
 )
 from pvvae.workflows.study.scaling.solver import LEVEL
 from pvvae.workflows.study.spec.law_study import LOSS, PCA, STEPS, TRUNK
+from pvvae.workflows.study.wording import interval_words, off_by
 
 AIM = 0.5
 """Error that a forecast should stay within, as a share of the trivial forecast's. Ours."""

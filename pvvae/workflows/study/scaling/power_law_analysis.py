@@ -95,7 +95,7 @@ def _is_ordered(sample: SizeSample) -> bool:
 
 def _beats_constant(sample: SizeSample) -> bool:
     means, weights = sample.middle, sample.weights
-    flat = weights @ (means - np.average(means, weights=weights)) ** 2
+    flat = float(weights @ (means - np.average(means, weights=weights)) ** 2)
     left = _unexplained(sample, sample.law())
     noise, freedom = _noise(sample) if sample.is_repeated else (left, len(means) - PARAMETERS)
     return _chance(flat - left, 1, noise, freedom) < STRICT

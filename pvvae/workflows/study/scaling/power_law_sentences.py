@@ -7,13 +7,6 @@ from statistics import fmean
 import numpy as np
 
 from pvvae.workflows.study.answers.claims import change_words
-from pvvae.workflows.study.answers.wording import (
-    capitalised,
-    counted,
-    estimate_words,
-    named,
-    off_by,
-)
 from pvvae.workflows.study.cells import listed
 from pvvae.workflows.study.outcomes import loss_format
 from pvvae.workflows.study.scaling.joint_law_sentences import AIM
@@ -36,6 +29,13 @@ from pvvae.workflows.study.scaling.power_law_analysis import (
 )
 from pvvae.workflows.study.scaling.solver import LEVEL
 from pvvae.workflows.study.scaling.stored_forecasts import ForecastTest
+from pvvae.workflows.study.wording import (
+    capitalised,
+    counted,
+    estimate_words,
+    named,
+    off_by,
+)
 
 # --- The verdict and the law
 

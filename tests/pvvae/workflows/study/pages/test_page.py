@@ -278,6 +278,13 @@ def test_the_csv_names_no_two_columns_alike_and_has_the_latents():
     assert [row[name] for name in names] == ["Baseline", "640.0", "2.0", "", "t4"]
 
 
+def test_long_headings_are_broken_into_lines_in_latex(tmp_path):
+    measures = {"gfvd": replace(GFVD_ENTRY, label="error of R & D in all frames")}
+    write_study_page(replace(QUESTION, measures=measures, claims=()), whole_study(), tmp_path)
+    stacked = r"{@{}r@{}}Error of R \&\\{}D in all\\{}frames $\downarrow$\end{tabular} \\"
+    assert stacked in (tmp_path / "study.tex").read_text()
+
+
 def test_a_study_without_claims_names_its_best_row():
     first, _ = analyse(replace(QUESTION, claims=()), whole_study()).opening
     assert first == "The best mean gFVD is 180.4 for “+ predictive”, followed by 200 for Baseline."
