@@ -18,6 +18,7 @@ from typing import TYPE_CHECKING, Any
 
 from launchers.closing import counted
 from launchers.outputs import check_output
+from pvvae import formats
 from pvvae.errors import ConfigError
 from pvvae.files import raise_if_unwritable, write_text
 
@@ -169,7 +170,10 @@ class RebuiltFolder:
         targets, others = set(self._targets.values()), 0
         for target in filter(Path.is_file, targets):
             target.unlink()
+        sources = {video.resolve() for video in self._targets}  # earlier results may be among them
         for path in sorted(self._out.rglob("[!.]*.mp4")):
+            if path.resolve() in sources:
+                continue
             entry = self._entries.get(self._name(path))
             if entry is not None and entry["result"] == _digest(path):
                 path.unlink()
@@ -178,7 +182,7 @@ class RebuiltFolder:
         if others:
             say(f"{self._out}: keeps {counted(others, 'video')} that this command does not make")
         self._record.truncate(0)
-        self._append(json.dumps(self._maker))
+        self._append(json.dumps(self._maker | formats.stamp()))
         self._continues = True
 
     def write_scores(self, names: Mapping[Path, str]) -> bool:
@@ -224,10 +228,11 @@ def _read(record: Path) -> tuple[dict[str, Any], dict[str, Row]]:
     for line in record.read_bytes().splitlines() if record.is_file() else ():
         with suppress(ValueError, RecursionError):
             lines.append(json.loads(line))
-    if not lines or not _has(lines[0], vae=str, options=dict):
+    maker = formats.check(lines[0], record) if lines and isinstance(lines[0], dict) else {}
+    if not _has(maker, vae=str, options=dict):
         return {}, {}
     entries = [one for one in lines[1:] if _has(one, file=str, source=str, result=str, row=dict)]
-    return lines[0], {one["file"]: one for one in entries if _has(one["row"], psnr=float)}
+    return maker, {one["file"]: one for one in entries if _has(one["row"], psnr=float)}
 
 
 def _has(line: Any, **types: type) -> bool:

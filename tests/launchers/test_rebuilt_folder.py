@@ -10,6 +10,7 @@ import pytest
 from launchers import cli
 from launchers.commands.using import reconstruct
 from launchers.rebuilt_folder import RECORD, RebuiltFolder
+from pvvae import __version__
 from pvvae.data.video.video import write_video
 from tests.launchers.conftest import toy_vae_run
 from tests.launchers.squares import moving_squares
@@ -122,6 +123,21 @@ def test_overwriting_removes_the_old_results_with_the_first_new_one(rebuild, tol
     assert rebuild(run="other") == ["1.mp4", "sub/3.mp4"]
     rebuild(out="whole", run="other")
     assert files() == files("whole") | {"mine.mp4": b"mine"}
+
+
+def test_earlier_results_that_are_now_read_are_not_removed(rebuild):
+    rebuild()
+    assert cli.main(["reconstruct", "out/sub", "out", "--run", "other", "--overwrite"]) == 0
+    assert sorted(files()) == ["3.mp4", "scores.csv", "sub/3.mp4"]
+
+
+def test_a_folder_continues_under_another_release_but_not_from_a_newer_format(rebuild, told):
+    rebuild(stop=3)
+    record = Path("out", RECORD)
+    record.write_text(record.read_text().replace(f'"{__version__}"', '"0.0.1"'))
+    assert rebuild() == NAMES[3:]
+    record.write_text(record.read_text().replace('"format_version": 1', '"format_version": 2'))
+    assert "newer release (pvvae 0.0.1)" in told("reconstruct", "in", "out", "--run", "one")
 
 
 def test_two_commands_do_not_write_one_folder(told):
