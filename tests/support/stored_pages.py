@@ -4,7 +4,9 @@ import re
 
 CHANGE = re.compile(r"[-\d.,]+%? (?:dB )?\[[-\d., ]+\]")
 """A value with its interval, such as 32% [27, 37]."""
-IN_WORDS = re.compile(r"(?:(?:fewer|more) steps )?\(\d+% interval: ([-−\d.,]+)[^)]*? to ([-−\d.,]+)[^)]*\)")
+IN_WORDS = re.compile(
+    r"(?:(?:fewer|more) steps )?\(\d+% interval: ([-−\d.,]+)[^)]*? to ([-−\d.,]+)[^)]*\)"
+)
 """An interval as sentences give it, such as (95% interval: 27% to 37%)."""
 
 

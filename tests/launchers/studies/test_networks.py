@@ -17,9 +17,10 @@ from pvvae.errors import ConfigError
 from pvvae.run.folder import read_metrics
 from pvvae.workflows.study.outcomes import read_outcomes
 from pvvae.workflows.study.runs.network_facts import row_facts
+from tests.launchers.studies.own_network import block, edit, write_example, written
 from tests.launchers.studies.shipped import cells
 from tests.launchers.studies.waves import write_waves
-from tests.support.processes import ROOT, run_python
+from tests.support.processes import run_python
 from tests.support.tiny import CONFIGS
 
 STUDY = CONFIGS / "studies/backbones.yaml"
@@ -35,23 +36,6 @@ from arch.vit import ViTConfig
 class Deeper(ViTConfig):
     extra: int = 1
 """
-
-
-def block(page, heading, language):
-    """The first block of code under a heading of the manual."""
-    text = (ROOT / "docs" / page).read_text().partition(f"## {heading}\n")[2]
-    return re.search(rf"```{language}\n(.*?)```", text, re.S)[1]
-
-
-def write_example(folder):
-    (folder / "unet.py").write_text(block("api.md", "Add a network", "python"))
-    (folder / "mine.yaml").write_text(block("studies.md", "Your network against ours", "yaml"))
-
-
-def edit(path, old, new):
-    text = Path(path).read_text()
-    assert old in text
-    Path(path).write_text(text.replace(old, new))
 
 
 @pytest.fixture(autouse=True)
@@ -215,10 +199,6 @@ def study(*words, status=0):
     ended = run_python(words, folder=Path.cwd(), env={"OMP_NUM_THREADS": "1"})
     assert ended.returncode == status, ended.stdout + ended.stderr
     return ended.stdout + ended.stderr
-
-
-def written(folder):
-    return {path: path.stat().st_mtime_ns for path in folder.glob("runs/*/*/metrics.jsonl")}
 
 
 @pytest.mark.matrix
