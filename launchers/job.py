@@ -8,6 +8,7 @@ import argparse
 import os
 import signal
 import sys
+import threading
 import time
 from collections.abc import Mapping, Sequence
 from contextlib import nullcontext
@@ -42,7 +43,7 @@ from launchers.slurm.nodes import (
     start_step,
     step_environment,
 )
-from launchers.slurm.queue import DESK, NOTES, claim, is_ended, noting_end
+from launchers.slurm.queue import DESK, NOTES, claim, is_ended, note_end, noting_end
 from launchers.studies.attempt import MISTAKE, ArrayTask, read_array_task
 from launchers.tuning.group import Group
 from pvvae.accelerator import refusing_old_driver, settle_accelerator
@@ -231,6 +232,8 @@ def _doctor_words(path: Path, overrides: Sequence[str], nodes: Sequence[str]) ->
 def _launch(command: Sequence[str], stop_file: Path, more: Mapping[str, str]) -> int:
     """Run the command to its end. Slurm's signal creates ``stop_file``, so the run saves.
 
+    So does SIGTERM, as from scancel. It takes its usual course once the command has ended.
+
     Raises:
         OutOfTimeError: if the run goes on all the same.
     """
@@ -242,14 +245,25 @@ def _launch(command: Sequence[str], stop_file: Path, more: Mapping[str, str]) ->
     def late(_number: int, _frame: FrameType | None) -> None:
         raise OutOfTimeError
 
+    def cancel(_number: int, _frame: FrameType | None) -> None:
+        cancelled.set()
+        stop_file.touch()
+        if NOTES in os.environ:  # Slurm may kill this program before the run has saved
+            note_end(current_job())
+
+    cancelled = threading.Event()
     signal.signal(signal.SIGALRM, late)
     signal.signal(signal.SIGUSR2, ask)  # first of all: it may come at any moment
     process = start_step(command, {STOP_FILE_VARIABLE: str(stop_file), **more})
+    before = signal.signal(signal.SIGTERM, cancel)
     try:
         return exit_status(process.wait())
     finally:
         signal.alarm(0)
         process.terminate()  # if it is out of time
+        signal.signal(signal.SIGTERM, before)
+        if cancelled.is_set():
+            signal.raise_signal(signal.SIGTERM)
 
 
 def _may_try(run: Path, job: str, status: int, retries: int) -> bool:

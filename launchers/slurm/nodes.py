@@ -44,12 +44,15 @@ EXAMINE = (
 """The script that runs ``pvvae doctor`` on each node and writes one file for each. It always exits
 with 0, so that one node's fault does not end the other nodes' checks."""
 LAUNCH = f"""\
+ended=; trap ended=1 TERM
 [ -z "${{{VISIBLE}+x}}" ] || export {GIVEN}="${VISIBLE}"
 "$0" -m {LAUNCHER} --node_rank "$SLURM_NODEID" "$@"; status=$?
-[ $status = 0 ] || echo "$SLURMD_NODENAME $status" >> "$PVVAE_FAILED"
+[ $status = 0 ] || [ -n "$ended" ] || echo "$SLURMD_NODENAME $status" >> "$PVVAE_FAILED"
 exit $status
 """
-"""The script that starts DeepSpeed's launcher on each node with Slurm's GPUs, and logs failures."""
+"""The script that starts DeepSpeed's launcher on each node with Slurm's GPUs, and logs failures.
+It outlives SIGTERM, since Slurm would otherwise kill the processes before they have saved. A node
+that was told to end has not failed."""
 PATIENCE = 600.0
 """Seconds that the nodes have to answer. Ours: the doctor takes ten, but importing torch can take
 minutes when all nodes read one file system at once, which is no node's fault."""

@@ -146,13 +146,18 @@ LONGEST = 500
 """Characters that are quoted of a log's line. Ours: enough for a message with its remedy."""
 
 
+def note_end(job: str) -> None:
+    """Leave the file that keeps the guard from resubmitting this job."""
+    write_text(Path(os.environ[NOTES], job), "")
+
+
 @contextmanager
 def noting_end(job: str) -> Iterator[None]:
     """Leave a file when this job ends or is cancelled, so that the guard does not resubmit it."""
     path = Path(os.environ[NOTES], job)
 
     def cancelled(number: int, _frame: FrameType | None) -> None:
-        write_text(path, "")
+        note_end(job)
         signal.signal(number, signal.SIG_DFL)
         signal.raise_signal(number)
 
@@ -162,7 +167,7 @@ def noting_end(job: str) -> Iterator[None]:
         yield
     finally:
         signal.signal(signal.SIGTERM, before)
-        write_text(path, "")
+        note_end(job)
 
 
 def has_results(record: Record) -> bool:

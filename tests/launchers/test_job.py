@@ -110,3 +110,16 @@ def test_a_job_names_an_old_cudnn_and_keeps_its_node():
     (line,) = nodes.told_of(found)
     assert line.startswith("doctor: n1: cudnn: 9.10.2") and "'nvidia-cudnn-cu12>=9.15.1'" in line
     assert nodes.wrong_nodes(found) == {}
+
+
+@pytest.mark.parametrize(("signalled", "recorded"), [("", "n1 3\n"), ("kill -TERM $PPID", "")])
+def test_a_node_that_is_told_to_end_waits_for_its_launcher_and_is_not_blamed(
+    signalled, recorded, tmp_path
+):
+    launcher, failed = tmp_path / "launcher", tmp_path / "failed"
+    launcher.write_text(f"#!/bin/sh\n{signalled}\nexit 3\n")
+    launcher.chmod(0o755)
+    failed.touch()
+    variables = {"PVVAE_FAILED": str(failed), "SLURMD_NODENAME": "n1", "PATH": "/usr/bin:/bin"}
+    assert subprocess.call(["bash", "-c", nodes.LAUNCH, launcher], env=variables) == 3
+    assert failed.read_text() == recorded

@@ -114,6 +114,17 @@ def test_a_job_at_its_time_limit_saves_queues_itself_again_and_finishes(
     assert is_whole(run, STEPS)
 
 
+@pytest.mark.usefixtures("trusted")
+def test_a_job_that_gets_sigterm_before_its_time_limit_saves_and_ends(cluster, paced, tmp_path):
+    job, run = submit(cluster, tmp_path, str(paced)), tmp_path / "run"
+    until(lambda: len(lines(run)) > 1, "the run to begin", times=2)
+    # With cgroups, scancel signals only the batch script and the steps' tasks, and spares srun.
+    cluster.tell("scancel", "--batch", "--signal=TERM", job)
+    cluster.wait(job, "FAILED", "CANCELLED")
+    assert f"stopped and saved at step {len(lines(run))};" in (tmp_path / "log").read_text()
+    assert cluster.job(job)["Restarts"] == "0"
+
+
 ON_THE_SECOND = """\
 import os, sys
 if os.environ.get("SLURMD_NODENAME") == "n2":
