@@ -155,6 +155,8 @@ def gain_sentence(gain: Gain, measure: Measure, *, size: str) -> str:
     first, last = (
         f"{change_words(replace(one, change=abs(one.change), interval=None), measure.unit)} "
         f"{'higher' if one.change > 0 else 'lower'}"
+        if one.change
+        else "the same"
         for one in (gain.effects[0], gain.effects[-1])
     )
     return (

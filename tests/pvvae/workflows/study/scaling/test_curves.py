@@ -189,5 +189,5 @@ def test_the_gain_is_also_given_without_the_sizes_at_which_a_run_learned_nothing
         if one.arm["videos"] == "1":
             one.values["gfvd"] = 8.0
     whole, learned, _ = analyse(study, outcomes).opening
-    assert whole.startswith("The gain of B over A grows")
+    assert whole.startswith("The gain of B over A grows") and "is the same with 1 source" in whole
     assert learned.startswith("Without the rows of 1 source") and "not clearly change" in learned
