@@ -16,6 +16,7 @@ APART = {
 FOR_USERS = {
     "StoredLatents": "docs/latents.md: public API",
     "_conv_forward": "torch calls it",
+    "_report_progress": "DeepSpeed calls it",
     "check_null_label": "arch/aliases.toml: a name of the first release",
     "decode_packed": "the way back from `ViT.encode_packed`",
     "do_GET": "http.server calls it",

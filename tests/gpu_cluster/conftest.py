@@ -1,8 +1,10 @@
+import json
 import tempfile
 from contextlib import ExitStack
 from pathlib import Path
 
 import pytest
+import yaml
 
 from tests.gpu_cluster.cluster import GPUCluster
 from tests.gpu_cluster.fork_server import fork_servers
@@ -35,3 +37,18 @@ def start(server_variables, tmp_path):
             return cluster
 
         yield start
+
+
+@pytest.fixture
+def toy(config):  # noqa: F811
+    """A stage with two clips in a step."""
+    data = yaml.safe_load(config.read_text()) | {"run": "runs/toy"}
+    config.write_text(yaml.safe_dump(data | {"engine": {"precision": "bf16"}}))
+    return config
+
+
+def finish(cluster, run="runs/toy"):
+    """Wait for the jobs; the number of processes that the run had."""
+    cluster.wait_for_all(times=3)
+    assert (cluster.home / run / "finished.json").is_file(), cluster.logs()
+    return json.loads((cluster.home / run / "provenance.json").read_text())["processes"]

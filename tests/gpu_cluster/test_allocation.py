@@ -7,8 +7,8 @@ import pytest
 
 from pvvae.run.folder import is_begun
 from tests.gpu_cluster.cluster import Site
+from tests.gpu_cluster.conftest import finish
 from tests.gpu_cluster.node import ADAPTERS, DRIVER
-from tests.gpu_cluster.test_sites import finish, toy  # noqa: F401
 from tests.launchers.slurm_cluster import until
 
 pytestmark = [pytest.mark.slurm, pytest.mark.timeout(900)]
@@ -31,7 +31,7 @@ def start_with_pyxis(start):
     return cluster
 
 
-def test_a_job_in_an_image_without_the_driver_ends_at_once(start, toy):  # noqa: F811
+def test_a_job_in_an_image_without_the_driver_ends_at_once(start, toy):
     cluster = start_with_pyxis(start)
     (cluster.folder / DRIVER).unlink()
     line = f"{PYXIS} sbatch --wait --gpus-per-node=2 launchers/slurm.sbatch {toy}"
@@ -40,7 +40,7 @@ def test_a_job_in_an_image_without_the_driver_ends_at_once(start, toy):  # noqa:
     assert cluster.job("1")["Restarts"] == "0" and not is_begun(cluster.home / "runs/toy")
 
 
-def test_two_nodes_do_not_train_over_tcp_unless_they_are_told_to(start, toy):  # noqa: F811
+def test_two_nodes_do_not_train_over_tcp_unless_they_are_told_to(start, toy):
     cluster = start(Site())
     port = cluster.folder / ADAPTERS / "mlx5_0/ports/1"
     port.mkdir(parents=True)
@@ -53,7 +53,7 @@ def test_two_nodes_do_not_train_over_tcp_unless_they_are_told_to(start, toy):  #
     assert finish(cluster) == 2
 
 
-def test_a_job_under_pyxis_starts_with_inherited_requests_and_excludes_a_node(start, toy):  # noqa: F811
+def test_a_job_under_pyxis_starts_with_inherited_requests_and_excludes_a_node(start, toy):
     cluster = start_with_pyxis(start)
     smi = cluster.folder / DRIVER
     broken = '[ "$SLURMD_NODENAME" = n1 ] && { echo "GPU is lost"; exit 15; }\ngpus='

@@ -10,6 +10,7 @@ from launchers.slurm.batches import options
 from launchers.slurm.site import read_site
 from launchers.slurm.site_fit import over_limit
 from tests.gpu_cluster.cluster import SIMULATED, Site
+from tests.gpu_cluster.conftest import finish
 from tests.launchers.slurm_cluster import until
 
 pytestmark = [pytest.mark.slurm, pytest.mark.timeout(900)]
@@ -19,24 +20,9 @@ SUBMIT = "pvvae pipeline pipeline.yaml --slurm"
 ONE_NODE = {"nodes": 1, "gpus-per-node": 8, "cpus-per-task": 64, "time": "0-08:00:00"}
 
 
-@pytest.fixture
-def toy(config):
-    """A stage with two clips in a step."""
-    data = yaml.safe_load(config.read_text()) | {"run": "runs/toy"}
-    config.write_text(yaml.safe_dump(data | {"engine": {"precision": "bf16"}}))
-    return config
-
-
 def write_pipeline(cluster, command, slurm=ONE_NODE):
     data = {"folder": "runs", "result": "runs", "commands": [command], "slurm": slurm}
     (cluster.home / "pipeline.yaml").write_text(yaml.safe_dump(data))
-
-
-def finish(cluster, run="runs/toy"):
-    """Wait for the jobs; the number of processes that the run had."""
-    cluster.wait_for_all(times=3)
-    assert (cluster.home / run / "finished.json").is_file(), cluster.logs()
-    return json.loads((cluster.home / run / "provenance.json").read_text())["processes"]
 
 
 @pytest.mark.parametrize(

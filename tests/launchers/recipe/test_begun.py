@@ -3,7 +3,6 @@
 from pathlib import Path
 
 import pytest
-import yaml
 
 from launchers.studies.request import read
 from pvvae.config.codec import find_config
@@ -11,13 +10,7 @@ from pvvae.errors import ConfigError
 from pvvae.files import write_json, write_text
 from stages import program
 from tests.launchers.recipe.conftest import configs_of, paper
-from tests.launchers.recipe.test_layers import PREDICTION, file
-
-
-def begin(config, release, **provenance):
-    write_text(Path(config.run, "config.yaml"), yaml.safe_dump(program.resolved(config)))
-    write_json(Path(config.run, "provenance.json"), {"pvvae_version": release, **provenance})
-    write_text(Path(config.run, "metrics.jsonl"), '{"step": 1, "kind": "train"}\n')
+from tests.launchers.recipe.own_files import PREDICTION, begin, file
 
 
 def test_a_pipeline_keeps_the_runs_that_lack_a_file_below_configs(checkout):

@@ -11,7 +11,6 @@ import yaml
 
 from launchers import cli
 from launchers.pipelines.pipeline import read_pipeline
-from launchers.studies.request import read
 from pvvae.config import apply_values, read_yaml
 from pvvae.config.codec import SHIPPED_CONFIGS
 from pvvae.config.layers import found_at
@@ -20,8 +19,8 @@ from pvvae.errors import ConfigError
 from pvvae.files import write_json, write_text
 from stages import program
 from tests.launchers.recipe.conftest import configs_of, paper, write_videos
+from tests.launchers.recipe.own_files import PREDICTION, file, study
 
-PREDICTION = "configs/studies/prediction.yaml"
 SEEDS = int(os.environ.get("PVVAE_TEST_SEEDS", 2))
 IN_STUDY = {"predictive": "vae", "extract_latents": "latents", "latte": "latte"}
 VALUES = {
@@ -45,16 +44,6 @@ FROM_DEEPSPEED = {
 }
 Case = namedtuple("Case", "stage key value spelled word words folder")
 FOLDERS = (".", "configs", "configs/studies", "configs/sizes/lab", "runs/earlier")
-
-
-def file(name, **keys):
-    write_text(Path(name), yaml.safe_dump(keys))
-    return name
-
-
-def study(name, *words):
-    path = SHIPPED_CONFIGS.parent / name if name.startswith("configs/") else Path(name)
-    return read(path, words, seeds=None, only=None)
 
 
 def values_in(asked, stage, key):

@@ -11,8 +11,7 @@ from pvvae.errors import ConfigError
 from pvvae.files import write_json
 from stages import program
 from tests.launchers.recipe.conftest import configs_of, paper
-from tests.launchers.recipe.test_begun import begin
-from tests.launchers.recipe.test_layers import PREDICTION, file, study
+from tests.launchers.recipe.own_files import PREDICTION, begin, file, study
 
 VAE = SHIPPED_CONFIGS / "vit/predictive.yaml"
 SWITCHES = [("mini", "adamw", 0.00107), ("small", "muon", 0.001)]
