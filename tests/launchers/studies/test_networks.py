@@ -213,7 +213,7 @@ def test_the_recipe_of_the_manual_retrains_only_the_edited_network(capsys):
     assert list(outcomes) == ["cnn", "mine", "vit"] and max(flops) < 1.3 * min(flops)
     with (folder / "runs.csv").open(encoding="utf-8-sig") as file:
         row = next(row for row in csv.DictReader(file) if row["backbone"] == "mine")
-    assert row["latent"] == "t4s16c16" and float(row["parameters"]) == 198_243
+    assert row["latent"] == "t4s16c16" and float(row["parameters"]) == 198_243 + 16  # with the pad
     assert float(row["flops"]) > 0 and float(row["steps"]) == outcomes["mine"].data["steps"]
 
     edit("unet.py", "config.width, config", "2 * config.width, config")
@@ -236,7 +236,7 @@ def test_equal_time_measures_each_step_once_and_keeps_the_budget():
     study(*words, *SHORT)
     folder = Path("runs/studies/backbones/tiny_equal_time")
     pace = {}
-    for run in folder.glob("runs/vae_timing/*"):
+    for run in folder.glob("runs/vae_timing/[!.]*"):
         lines = read_metrics(run, "train")[1:]
         seconds = sum(line["times"]["seconds_per_step"] for line in lines)
         pace[run.name.partition("-")[0]] = seconds / len(lines)
@@ -244,6 +244,6 @@ def test_equal_time_measures_each_step_once_and_keeps_the_budget():
     assert steps == {"vit": 4, "mine": max(1, round(4 * pace["vit"] / pace["mine"]))}
     counts = json.loads((folder / "budgets.json").read_text())
     assert sum(name.startswith("seconds:") for name in counts) == 4
-    for run in folder.glob("runs/*_timing/*"):
+    for run in folder.glob("runs/*_timing/[!.]*"):
         (run / "finished.json").unlink()
     assert "nothing left to run" in study(*words, *SHORT)

@@ -104,16 +104,16 @@ def why_stale(study: Study, cell: Trial, earlier: Outcome) -> str:
 
 
 def _difference(run: Path, task: Task) -> str:
-    """The first key in which a run's config is not the task's."""
+    """The edited plugins of a run, or else the first key in which it differs from the task."""
     if not is_run(run):
         return f"was made otherwise, in {run}"
+    if edits := [one for one in changed_inputs(run) if one.input.holds == "code"]:
+        return in_words(edits)  # other differences, such as the steps, may follow from these
     then = {k: v for k, v in bound(read_config(run)).items() if k != "seed"}
     now = {k: v for k, v in bound(task.plain).items() if k != "seed"}
     if task.sweep is not None and "optimizer" in then:
         now = codec.apply_values(now, {RATE: then["optimizer"].get("lr")})
     lines = codec.differences(_masked(restricted(then, now)), _masked(now))
-    if not lines and (edits := [one for one in changed_inputs(run) if one.input.holds == "code"]):
-        return in_words(edits)
     if not lines:
         return "builds on other runs" + (", or has another sweep" if task.sweep else "")
     path, _, values = lines[0].partition(": ")
