@@ -16,7 +16,16 @@ from stages import program
 
 NOT_INPUTS = {"prompts", "negative_prompt", "classes", "scenes.kinds"}
 NOT_INPUTS |= {"sampler.method", "early.sampler.method"}
-NOT_INPUTS |= {"run", "plugins", "accept_data", "tracking.project", "tuning.folder", "tuning.keep"}
+NOT_INPUTS |= {
+    "run",
+    "plugins",
+    "accept_data",
+    "tracking.project",
+    "tracking.group",
+    "tracking.name",
+    "tuning.folder",
+    "tuning.keep",
+}
 NOT_INPUTS |= {"real_features", "early.real_features"}  # caches
 NOT_INPUTS |= {"files", "columns"}  # how to read the table that is the input
 

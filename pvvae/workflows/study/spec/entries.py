@@ -69,7 +69,7 @@ CONFIG, FLOPS, RATE_OF = "config", "flops", "rate_of"
 learning rate that the sweep of another cell chose (null keeps that of the config)."""
 BASELINE = "baseline"
 Flops = Annotated[float, Range(1.0, 1e30)]
-Amount = Annotated[float, Range(1.0, 1e30)]
+Amount = Annotated[float, Range(1.0, 1e18)]
 Rate = Annotated[float, Range(0.0, 1.0, above=True)]
 
 
