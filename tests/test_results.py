@@ -11,6 +11,7 @@ from scipy import stats
 
 from launchers import cli
 from launchers.studies.request import read
+from launchers.studies.resolver import CellSets
 from pvvae.workflows.study.outcomes import read_outcomes
 from pvvae.workflows.study.runs.gathering import stale_cells, stored_cells
 from tests.support.processes import ROOT
@@ -29,9 +30,14 @@ PARTS = ("Differences only", "Dropped but not predicted")
 BALL_ROWS = (BASELINE, *PARTS, PAPER, "Recoded control")
 PLUS, PLUS_BALLS = RESULTS / "vit-plus", RESULTS / "vit-plus-balls"
 """Two studies that share one table."""
+UNFINISHED = [
+    RESULTS / name
+    for name in ("data-size", "figure5b-balls", "table5-balls", "table6-balls", "table7-balls")
+]
+"""Designs that were fixed before their runs, some of which are still missing."""
 STUDIES = sorted(
     {path.parent for path in RESULTS.glob("*/outcomes")}
-    - {RECIPE, PREDICTION, DECODERS, PLUS, PLUS_BALLS}
+    - {RECIPE, PREDICTION, DECODERS, PLUS, PLUS_BALLS, *UNFINISHED}
 )
 PAGES = [ROOT / "docs/results.md", ROOT / "docs/transformer.md", *sorted(RESULTS.glob("*.md"))]
 SECTIONS = [text for page in PAGES for text in re.split(r"\n#+ ", page.read_text())]
@@ -64,6 +70,15 @@ def test_a_page_is_made_from_the_committed_outcomes(folder: Path, tmp_path: Path
     assert WARNINGS.get(folder.name, "") in page
     quoted = changes(citing(folder.name))
     assert quoted and quoted <= changes(page)
+
+
+@pytest.mark.parametrize("folder", UNFINISHED, ids=lambda path: path.name)
+def test_an_unfinished_study_would_continue_without_repeating_an_outcome(folder, monkeypatch):
+    if not (outcomes := read_outcomes(folder)):
+        monkeypatch.setattr(CellSets, "_flops", lambda *_: 1e12)  # counting takes seconds
+    asked = read(folder / "study.yaml", [], seeds=None, only=None)
+    assert len(stored_cells(asked.study, asked.whole.cells)) == len(outcomes)
+    assert len(outcomes) < len(asked.whole.cells) and asked.study.seeds == (0, 1, 2)
 
 
 def test_the_table_of_lattes_recipes_has_the_stored_figures(tmp_path: Path) -> None:
