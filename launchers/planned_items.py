@@ -1,7 +1,7 @@
 """Plans of the stages that encode clips and sample videos, from their configs."""
 
 from collections.abc import Mapping
-from dataclasses import fields, replace
+from dataclasses import asdict, fields, replace
 from math import ceil, prod
 from pathlib import Path
 from typing import Any
@@ -19,6 +19,7 @@ from pvvae.pretrained.denoisers import denoiser_config, generator_facts, holds_d
 from pvvae.pretrained.vae_folder import is_published
 from pvvae.pretrained.vae_source import fresh_vae
 from pvvae.run.folder import is_run, run_of
+from pvvae.workflows.plan.cost import cached
 from pvvae.workflows.plan.denoiser_rehearsal import PAPER_GRID, latent_bucket
 from pvvae.workflows.plan.encoding_and_sampling import (
     ItemPlan,
@@ -112,6 +113,16 @@ def coming_latents(
     return replace(config, denoiser=denoiser), grid
 
 
+def _encoder_part(config: extract_latents.Config, network: Backbone, earlier: Earlier) -> Part:
+    """The cost of encoding a batch. That of a VAE which has yet to train is traced only once."""
+    clip = config.frames, config.height, config.width
+    coming = earlier.get(Path(config.vae).absolute()) if isinstance(config.vae, str) else None
+    if coming is None or coming.plugins or is_run(Path(str(config.vae))):
+        return encoding(network, clip, batch=config.batch)
+    name = ["encoding", codec.encode(coming.backbone), clip, config.batch]
+    return Part(**cached(name, lambda: asdict(encoding(network, clip, batch=config.batch))))
+
+
 def _encoded(
     config: extract_latents.Config, path: Path, machines: Machines, earlier: Earlier
 ) -> ItemPlan:
@@ -127,7 +138,7 @@ def _encoded(
         kind="clips",
         count=training + sum(numbers[1:]),
         batch=config.batch,
-        parts={"encoder": encoding(network, clip, batch=config.batch)},
+        parts={"encoder": _encoder_part(config, network, earlier)},
         disk_bytes=MOMENTS * HALF * network.latent_channels * cells,
         pixels=clip[0] * clip[1] * clip[2],
         readers=config.workers or 0,

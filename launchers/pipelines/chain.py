@@ -59,6 +59,7 @@ def broken_links(jobs: Sequence[Job]) -> Iterator[str]:
 class _Chain:
     def __init__(self, jobs: Sequence[Job]) -> None:
         self._coming = {Path(j.name).resolve(): j for j in jobs if j.plain and not j.done}
+        self._stored_classes: dict[Path, tuple[str, ...]] = {}
         self._prepared = {
             (job.preparation.out / "train").resolve(): job.preparation
             for job in jobs
@@ -159,7 +160,9 @@ class _Chain:
             return preparation.classes
         with suppress(ConfigError):
             if path.is_dir() and not self._maker(str(path.parent)):
-                return tuple(ShardIndex.open(shards, cut=True).classes)
+                if path not in self._stored_classes:
+                    self._stored_classes[path] = tuple(ShardIndex.open(shards, cut=True).classes)
+                return self._stored_classes[path]
         return None
 
     def _encoder(self, vae: Vae) -> Vae:

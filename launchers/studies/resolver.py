@@ -341,7 +341,7 @@ class CellSets:
         """FLOPs of all steps of a stage with these overrides."""
         from launchers.planned_items import coming_latents
         from pvvae.workflows.plan.compute import micro_batch_flops, optimizer_flops, step_flops
-        from pvvae.workflows.plan.cost import cached_count
+        from pvvae.workflows.plan.cost import cached
         from pvvae.workflows.plan.stage import stage_of
         from stages import program
 
@@ -378,7 +378,7 @@ class CellSets:
         ):
             if one not in self.counts:
                 key = _name_of([one, code, plain["optimizer"] | {"lr": None}])
-                self.counts[one] = cached_count(key, count) if is_whole else count()
+                self.counts[one] = cached(key, count) if is_whole else count()
         return sum(self.counts[one] for one in names)
 
     def _encoders(self, arm: Arm, value: Any) -> dict[Path, Mapping[str, Any]]:

@@ -1,5 +1,6 @@
 """Config of the VAE stages, and loading the networks they start from."""
 
+from collections import deque
 from dataclasses import dataclass, replace
 from pathlib import Path
 
@@ -49,6 +50,9 @@ VAE_INPUTS = {
     "data.more.train": Input("shards"),
     "validation": OPTIONAL_CLIPS,
 }
+
+_FITTING: deque[tuple[object, ...]] = deque(maxlen=32)
+"""The latest networks, objectives and clip shapes that were found to fit together."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -223,6 +227,15 @@ class VAETrainingConfig(RunConfig):
         Raises:
             ConfigError: naming the bucket, the network or ``sequence_parallel``.
         """
+        has_gan = self.objective.discriminator_start < self.steps
+        networks = self.backbone, self.discriminator if has_gan else None, self.sequence_parallel
+        checked = *networks, self.objective, self.held_out, self.data.buckets
+        # The hundreds of runs of a study have few different networks, which take long to build.
+        if self.teacher is not None or checked not in _FITTING:
+            self._check_shapes(with_teacher=with_teacher)
+            _FITTING.append(checked)
+
+    def _check_shapes(self, *, with_teacher: bool) -> None:
         with torch.device("meta"), said_of("backbone"):
             backbone = self.backbone.build()
         if self.teacher is not None and with_teacher:

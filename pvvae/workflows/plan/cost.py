@@ -8,6 +8,7 @@ from collections.abc import Callable
 from contextlib import suppress
 from dataclasses import asdict, dataclass, replace
 from pathlib import Path
+from typing import TypeVar
 
 import torch
 
@@ -38,6 +39,8 @@ from pvvae.workflows.plan.training_configs import Training
 
 NO_WORK = ("run", "init", "tracking", "seed", "tuning")
 """Config keys that do not affect the expected cost, and are left out of the cache key."""
+
+PlainT = TypeVar("PlainT")
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -136,15 +139,19 @@ def training_cost(
     return cost
 
 
-def cached_count(name: str, count: Callable[[], float]) -> float:
-    """The result of ``count``, which is kept under ``name`` until the source files change."""
-    digest = hashlib.sha256(json.dumps([name, _source_state()]).encode())
+def cached(name: object, compute: Callable[[], PlainT]) -> PlainT:
+    """The result of ``compute``, which is kept under ``name`` until the source files change.
+
+    Both must be JSON data.
+    """
+    digest = hashlib.sha256(json.dumps([name, _source_state()], sort_keys=True).encode())
     path = default_cache() / "plans" / f"{digest.hexdigest()[:32]}.json"
-    with suppress(ConfigError, OSError, KeyError, TypeError, ValueError):  # absent or damaged
-        return float(read_object(path)["count"])
-    found = count()
+    with suppress(ConfigError, OSError, KeyError):  # absent or damaged
+        stored: PlainT = read_object(path)["result"]
+        return stored
+    found = compute()
     with suppress(ConfigError, OSError):  # a cache that cannot be written only costs time
-        write_json(path, {"count": found}, shared=True)
+        write_json(path, {"result": found}, shared=True)
     return found
 
 

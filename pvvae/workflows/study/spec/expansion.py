@@ -180,7 +180,7 @@ class Expansion:
     others: tuple[Task, ...] = ()
     """Runs that belong to no cell, each after those that it builds on."""
 
-    @property
+    @functools.cached_property
     def tasks(self) -> dict[str, Task]:
         """All runs by address: the first cell's first, so that cells are finished one by one."""
         tasks = (*self.others, *(task for cell in self.cells for task in cell.tasks))
