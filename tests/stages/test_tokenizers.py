@@ -146,7 +146,9 @@ def test_rae_has_the_transformers_decoder_at_every_size(size, tmp_path, monkeypa
 
 
 def test_an_unknown_optional_part_of_a_study_is_named():
-    with pytest.raises(ConfigError, match="no optional part 'rea'; choose from latte, vit_plus, rae"):
+    with pytest.raises(
+        ConfigError, match="no optional part 'rea'; choose from latte, vit_plus, rae"
+    ):
         read(CONFIGS / "studies/backbones.yaml", ["include=rea"], seeds=[0], only=None)
 
 
