@@ -371,11 +371,12 @@ class CellSets:
             each = step_flops(planned, micro_batches, processes=sp_size).all_processes
             return float(planned.steps * each)
 
+        def of_optimizer() -> float:
+            return optimizer_flops(work()[0])
+
         # A stored name leaves out what a denoiser's given latents and the optimizer's keys decide.
         is_whole = "denoiser" not in plain or bool(earlier)
-        for one, count in zip(
-            names, (of_networks, lambda: optimizer_flops(work()[0])), strict=False
-        ):
+        for one, count in zip(names, (of_networks, of_optimizer), strict=False):
             if one not in self.counts:
                 key = _name_of([one, code, plain["optimizer"] | {"lr": None}])
                 self.counts[one] = cached(key, count) if is_whole else count()
