@@ -42,7 +42,11 @@ from pvvae.run.resume import MIGRATED, bound
 from pvvae.workflows.plan.measured import is_option
 from pvvae.workflows.study.outcomes import OUTCOMES, Arm, read_outcomes
 from pvvae.workflows.study.runs.journal import Journal
-from pvvae.workflows.study.runs.network_facts import unequal_compression, unequal_parameters
+from pvvae.workflows.study.runs.network_facts import (
+    uncounted_networks,
+    unequal_compression,
+    unequal_parameters,
+)
 from pvvae.workflows.study.runs.rate_choice import stored_choice
 from pvvae.workflows.study.spec.entries import CONFIG, referred
 from pvvae.workflows.study.spec.expansion import (
@@ -373,6 +377,7 @@ def _read(
     except ConfigError as error:
         raise ConfigError(f"{path}: {error}") from None
     caveats = _uncounted_optimizer(study, whole, counted=sets_of.count_optimizer)
+    caveats += uncounted_networks(study, whole.cells)
     caveats += unequal_compression(study, whole.cells)
     caveats += unequal_parameters(study, whole.cells) if equal == "parameters" else []
     note = " ".join([*caveats, study.note]).strip()

@@ -180,13 +180,13 @@ def _networks(asked: StudyRequest) -> Iterator[str]:
         target = row_facts(asked.study, baseline)
     for name, cell in cells.items():
         run, facts = vae_run(asked.study, cell), row_facts(asked.study, cell)
-        if run is not None and facts is not None:
+        if run is not None:
             is_open = asked.is_measuring and cell.arm != asked.study.arm({})
             costs = ["-", "-"] if is_open else [_flops(asked, cell), f"{run.plain['steps']:,}"]
-            parameters = f"{facts.parameters:,}"
-            if target is not None and facts.parameters != target.parameters:
+            parameters = f"{facts.parameters:,}" if facts else "-"
+            if facts and target and facts.parameters != target.parameters:
                 parameters += f" ({facts.parameters / target.parameters - 1:+.1%})"
-            rows.append([one_line(name), parameters, facts.latent, *costs])
+            rows.append([one_line(name), parameters, facts.latent if facts else "-", *costs])
     if rows:
         heads = ["Row", "parameters", "latents", "FLOPs of the VAE", "steps on videos"]
         yield from columns(heads, rows[:MOST_ROWS], least=0).splitlines()

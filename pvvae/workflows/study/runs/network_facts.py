@@ -29,11 +29,13 @@ class NetworkFacts:
 
 def facts_of(network: Mapping[str, Any], *, key: str = "backbone") -> NetworkFacts | None:
     """The facts of a resolved section ``backbone`` or ``denoiser``; None if it cannot be built."""
-    return _facts(key, json.dumps(network, sort_keys=True))
+    facts = _facts(key, json.dumps(network, sort_keys=True))
+    return None if isinstance(facts, str) else facts
 
 
 @functools.cache
-def _facts(key: str, network: str) -> NetworkFacts | None:
+def _facts(key: str, network: str) -> NetworkFacts | str:
+    """The facts, or the error that building the network without weights raised."""
     import torch
 
     from arch.interface import BackboneConfig, DenoiserConfig
@@ -42,8 +44,8 @@ def _facts(key: str, network: str) -> NetworkFacts | None:
     try:
         with torch.device("meta"), torch.random.fork_rng(devices=[]):
             built = codec.decode(family, json.loads(network), key).build()
-    except Exception:  # a network that cannot be built without memory may still train
-        return None
+    except Exception as error:  # a network that cannot be built without memory may still train
+        return next(iter(str(error).splitlines()), type(error).__name__).rstrip(".")
     parameters = int(sum(parameter.numel() for parameter in built.parameters()))
     if key == "denoiser":
         return NetworkFacts(parameters=parameters)
@@ -73,6 +75,23 @@ def row_facts(study: Study, cell: Trial) -> NetworkFacts | None:
     """The facts of the network in :func:`vae_run`."""
     run = vae_run(study, cell)
     return None if run is None else facts_of(run.plain["backbone"])
+
+
+def uncounted_networks(study: Study, cells: Sequence[Trial]) -> list[str]:
+    """A warning for each row whose network has no facts, and so escapes the other two checks."""
+    runs = {arm_name(cell.arm): vae_run(study, cell) for cell in cells}
+    found = {
+        name: _facts("backbone", json.dumps(run.plain["backbone"], sort_keys=True))
+        for name, run in runs.items()
+        if run is not None
+    }
+    return [
+        f"The network of {name!r} cannot be built without its weights ({error}), so its "
+        "parameters and its compression are not compared or matched. Make its constructor work "
+        "on torch's meta device, where it cannot read the values of tensors."
+        for name, error in found.items()
+        if isinstance(error, str)
+    ]
 
 
 def unequal_compression(study: Study, cells: Sequence[Trial]) -> list[str]:
