@@ -108,7 +108,7 @@ def _in_order(needs: Mapping[str, Sequence[str]]) -> list[str]:
         sorter.prepare()
     except CycleError as error:
         raise ConfigError(
-            "--slurm: stages follow one another in different orders in different cells: "
+            "--slurm: stages follow one another in different orders in different rows: "
             + ", ".join(error.args[1][1:])
         ) from None
     while ready := sorter.get_ready():

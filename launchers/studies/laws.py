@@ -211,7 +211,7 @@ def cells_to_run(study: LawStudy, cells: Sequence[Trial]) -> tuple[Trial, ...]:
     """
     found = tuple(cell for cell in cells if study.withheld or not study.is_withheld(cell.arm))
     if not found:
-        raise ConfigError("--only: these cells are withheld; add withheld=true")
+        raise ConfigError("--only: these rows are withheld; add withheld=true")
     return found
 
 

@@ -129,7 +129,7 @@ class _Runner(Runner[Ended]):
         outcome = settle(self._asked.study, cell, self._asked.journal, flops=self._flops.of)
         if outcome is not None and outcome.failed:
             self._failed += 1
-            _say(f"cell {cell.name}: {outcome.failed}")
+            _say(f"row {cell.name}: {outcome.failed}")
 
     def _report(self, ended: Ended) -> None:
         cells = len(self._asked.expansion.cells)

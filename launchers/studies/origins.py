@@ -163,7 +163,7 @@ class StatedSets:
         for path, given in users_values(changes, before).items():
             value, now, why = found_at(before, path), found_at(final, path), ""
             if now != value and not (is_placeholder(value) or is_relative(now)):
-                why = f"the cell {arm_name(arm)!r} sets its own in {stage}"
+                why = f"the row {arm_name(arm)!r} sets its own in {stage}"
             elif path == "steps" and has_budget:
                 why = f"the steps of {stage} follow from its {FLOPS}"
             elif path == RATE and entry.sweep and entry.sweep.rates:

@@ -495,5 +495,5 @@ def _chosen(cells: Sequence[Trial], only: str | Sequence[str] | None) -> tuple[T
     for part in parts:
         if not any(part in cell.name for cell in cells):
             names = "; ".join(dict.fromkeys(cell.name for cell in cells))
-            raise ConfigError(f"--only: no cell has {part!r} in its name; there are: {names}")
+            raise ConfigError(f"--only: no row has {part!r} in its name; there are: {names}")
     return tuple(cell for cell in cells if any(part in cell.name for part in parts))

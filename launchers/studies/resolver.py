@@ -250,7 +250,7 @@ class CellSets:
             except ConfigError as error:
                 if len(self._open) > 1:  # the cell that asked names the place
                     raise
-                raise ConfigError(f"cell {arm_name(arm)!r}, stage {stage!r}: {error}") from None
+                raise ConfigError(f"row {arm_name(arm)!r}, stage {stage!r}: {error}") from None
             finally:
                 self._open.discard(key)
         return self._known[key]

@@ -226,7 +226,7 @@ def explained_config(asked: StudyRequest, name: str) -> str:
             command = replace(
                 command, sets={**command.sets, **rate}, changes=[*command.changes, swept]
             )
-        return f"# The stage {task.stage} of the cell {one_line(cell.name)}\n{command.explained()}"
+        return f"# The stage {task.stage} of the row {one_line(cell.name)}\n{command.explained()}"
     known = ", ".join(dict.fromkeys(task.stage for _, task in runs)) or "none"
     raise ConfigError(f"--show-config: no stage is called {quoted(name)}; this study has {known}")
 

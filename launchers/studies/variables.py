@@ -326,7 +326,7 @@ def _latent_of(study: Study, arm: Arm) -> str | None:
         if len(found) > 1:
             raise ConfigError(f"{LATENT}: its stages have {' and '.join(found)}; give only one")
     except ConfigError as error:
-        raise ConfigError(f"cell {arm_name(arm)!r}: {error}") from None
+        raise ConfigError(f"row {arm_name(arm)!r}: {error}") from None
     return found[0] if found else None
 
 
@@ -408,7 +408,7 @@ def _stage(
         places += merged.changes("sizes", label, name)
     places.sort(key=lambda place: place.author == "user")
     shaped = {key: value for key, value in shape.items() if key == BUCKETS}
-    factor = Change("factor", "the cell's clips", shaped, "variable")
+    factor = Change("factor", "the row's clips", shaped, "variable")
     return stage.under(*attributed({"run": name} | sets, places), factor)
 
 

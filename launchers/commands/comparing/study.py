@@ -36,9 +36,9 @@ examples:
   pvvae study runs/studies/table4 --report --out paper       the same, from any working folder
   pvvae study configs/studies/data_size.yaml pipeline=runs/vit_base
 
-The file lists stages, factors that change them, seeds, and what is measured. A cell is one
-combination of factors. Runs that cells have in common are run once, or taken from the folders under
-`shares` and `pipelines`. A run that fails is tried again; if it still fails, its cells are marked,
+The file lists stages, factors that change them, seeds, and what is measured. A row is one
+combination of factors. Runs that rows have in common are run once, or taken from the folders under
+`shares` and `pipelines`. A run that fails is tried again; if it still fails, its rows are marked,
 and the others continue. The page is FOLDER/index.html. Beside it, study.tex has its tables, and
 plots/ has its plots.
 
@@ -46,10 +46,10 @@ The paper's studies take videos=, images=, size=, backbone=, latent=, text=, rec
 fps=, frames=, prepare.X= and keys of stages, as its pipelines do: see `pvvae pipeline --help`. Only
 size=overfit is for pipelines alone. A factor can set latent too, as in {vae: {latent: t4s8c16}}.
 
-A cell stays finished if its runs are deleted and its file in FOLDER/outcomes is kept.
+A row stays finished if its runs are deleted and its file in FOLDER/outcomes is kept.
 
 If you change a config or a plugin afterwards, the outcomes that depend on it are stale. --rerun
-runs these cells again (--seeds and --only limit which ones), --accept keeps them, marked.
+runs these rows again (--seeds and --only limit which ones), --accept keeps them, marked.
 """
 
 
@@ -82,9 +82,8 @@ def add(commands: "Commands") -> None:
     study.add_argument(
         "--only",
         action="append",
-        metavar="CELL",
-        help="run only the experimental conditions (cells) whose name contains this text; can be "
-        "repeated",
+        metavar="ROW",
+        help="run only the rows whose name contains this text; can be repeated",
     )
     study.add_argument(
         "--at-once",
@@ -107,7 +106,7 @@ def add(commands: "Commands") -> None:
     study.add_argument(
         "--show-config",
         metavar="STAGE",
-        help="print a stage's config in the first cell, or in the one that --only names, with the "
+        help="print a stage's config in the first row, or in the one that --only names, with the "
         "origin of each value; start nothing",
     )
     study.add_argument(
@@ -128,7 +127,7 @@ def add(commands: "Commands") -> None:
     )
     stale = study.add_mutually_exclusive_group()
     stale.add_argument(
-        "--rerun", action="store_true", help="rerun the conditions whose config has changed"
+        "--rerun", action="store_true", help="rerun the rows whose config has changed"
     )
     stale.add_argument(
         "--accept",
@@ -363,7 +362,7 @@ def _without_stored(asked: "StudyRequest", file: TextIO) -> "StudyRequest":
     cells = tuple(cell for cell in asked.expansion.cells if cell.name not in stored)
     if count := len(asked.expansion.cells) - len(cells):
         print(
-            f"keeping {counted(count, 'outcome')} whose runs are not here; to train such a cell "
+            f"keeping {counted(count, 'outcome')} whose runs are not here; to train such a row "
             f"again, delete its file in {asked.folder / OUTCOMES}",
             file=file,
         )
@@ -433,8 +432,8 @@ def _fresh(asked: "StudyRequest", arguments: argparse.Namespace) -> "StudyReques
         name, why = next(iter(stale.items()))
         more = f" and {len(stale) - 1} more" if len(stale) > 1 else ""
         raise ConfigError(
-            f"{arguments.file}: the study has changed since cell {name!r}{more} was run: {why}; "
-            "--rerun runs such cells again if they are asked for, --accept leaves them, marked as "
+            f"{arguments.file}: the study has changed since row {name!r}{more} was run: {why}; "
+            "--rerun runs such rows again if they are asked for, --accept leaves them, marked as "
             "stale"
         )
     cells = tuple(cell for cell in asked.expansion.cells if cell.name not in stale)

@@ -48,7 +48,7 @@ def shortcomings(study: Study, seeds: Collection[int]) -> list[str]:
         what = "claims need" if study.claims else "a correlation needs"
         found.append(f"seeds: {what} an interval, which one seed cannot give; list at least two")
     elif answer.kind == "correlation" and len(study.arms) * len(seeds) < correlation.FEWEST:
-        found.append(f"answer: a correlation needs {correlation.FEWEST} runs; add cells or seeds")
+        found.append(f"answer: a correlation needs {correlation.FEWEST} runs; add rows or seeds")
     return found
 
 

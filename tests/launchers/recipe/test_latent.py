@@ -113,7 +113,7 @@ def test_a_factor_gives_its_whole_cell_the_runs_of_the_variable(network, key, va
 
 def test_a_factor_of_latents_must_be_clear():
     one = {"vae": {"latent": "t4s8c16"}}
-    with pytest.raises(ConfigError, match="cell 'a': latent: its stages have t4s8c16 and t8s8c16"):
+    with pytest.raises(ConfigError, match="row 'a': latent: its stages have t4s8c16 and t8s8c16"):
         study({"a": one | {"images": {"latent": "t8s8c16"}}})
     with pytest.raises(ConfigError, match="latent: must be like t4s8c16"):
         study({"a": {"vae": {"latent": 8}}})

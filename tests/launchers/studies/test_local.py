@@ -279,8 +279,8 @@ def test_cells_of_another_base_are_named_and_stay_apart_until_they_are_run_again
     changed = ask()
     why = "vae: steps was 2 and is 3 now"
     assert told("study", path) == (
-        f"{path}: the study has changed since cell 'baseline, seed 0' and 1 more was run: {why}; "
-        "--rerun runs such cells again if they are asked for, --accept leaves them, marked as stale"
+        f"{path}: the study has changed since row 'baseline, seed 0' and 1 more was run: {why}; "
+        "--rerun runs such rows again if they are asked for, --accept leaves them, marked as stale"
     )
     assert cli.main(["study", str(path), "--only", "baseline", "--rerun"]) == 0
     found = outcomes(changed)
@@ -292,7 +292,7 @@ def test_cells_of_another_base_are_named_and_stay_apart_until_they_are_run_again
 def test_every_only_adds_its_cells_and_must_name_one(ask, runs, told, path):
     asked = ask(seeds=[0, 1])
     words = ["study", str(path), "--seeds", "0", "1", "--only", "baseline, seed 0"]
-    assert "no cell has 'typo'" in told(*words, "--only", "typo", "--only", "baseline")
+    assert "no row has 'typo'" in told(*words, "--only", "typo", "--only", "baseline")
     assert cli.main([*words, "--only", "predictive, seed 1"]) == 0
     assert set(outcomes(asked)) == {"baseline 0", "+ predictive 1"}
 
@@ -304,7 +304,7 @@ def test_a_seed_of_a_changed_base_is_not_averaged_with_those_before(
     plain["stages"]["vae"]["set"]["steps"] = 3
     asked = ask(seeds=[1])
     words = ["study", str(path), "--seeds", "1"]
-    assert "since cell 'baseline, seed 0' and 3 more was run" in told(*words)
+    assert "since row 'baseline, seed 0' and 3 more was run" in told(*words)
     runs.given.clear()
     assert cli.main([*words, "--accept"]) == 0
     assert runs.given == ["seed1", "baseline-seed1", "seed1"]

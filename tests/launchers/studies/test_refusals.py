@@ -81,8 +81,8 @@ def test_a_report_of_a_missing_folder_is_refused(study, tmp_path):
 
 
 def test_a_billion_cells_are_refused_without_listing_them(ask, plain):
-    with pytest.raises(ConfigError, match="2 cells x 50,001 seeds"):
+    with pytest.raises(ConfigError, match="2 rows x 50,001 seeds"):
         ask(seeds=list(range(50_001)))
     plain["factors"] = {f"f{i}": {f"v{j}": {} for j in range(10)} for i in range(9)}
-    with pytest.raises(ConfigError, match="1,000,000,000 cells, and a study may have 10,000"):
+    with pytest.raises(ConfigError, match="1,000,000,000 rows, and a study may have 10,000"):
         ask()

@@ -145,7 +145,7 @@ def test_the_page_is_told_what_the_file_says(ask: Ask) -> None:
     assert found.columns[0].higher_is_better and found.seeds == (0, 1)
 
 
-VAE = "cell 'baseline', stage 'vae': "
+VAE = "row 'baseline', stage 'vae': "
 
 
 @pytest.mark.parametrize(
@@ -168,7 +168,7 @@ VAE = "cell 'baseline', stage 'vae': "
                 },
                 "claims": [],
             },
-            "factors 'a' and 'b' both set objective.drop of stage 'vae'; a cell would have only "
+            "factors 'a' and 'b' both set objective.drop of stage 'vae'; a row would have only "
             "one of them",
         ),
         (
@@ -219,12 +219,12 @@ VAE = "cell 'baseline', stage 'vae': "
                     }
                 ],
             },
-            "claims[0]: arm: no cell is called '3, gaussian'; did you mean '2, gaussian'?",
+            "claims[0]: arm: no row is called '3, gaussian'; did you mean '2, gaussian'?",
         ),
         ({"retries": -1}, "retries: must be at least 0, got -1"),
         (
             {"paper": {"base": {"psnr": 1}}},
-            "paper: no cell is called 'base'; did you mean 'baseline'?",
+            "paper: no row is called 'base'; did you mean 'baseline'?",
         ),
         (
             {"claims": [{"subject": "it", "measure": "psnr", "arm": "baseline"}]},
@@ -242,7 +242,7 @@ VAE = "cell 'baseline', stage 'vae': "
         ),
         (
             {"factors": {"a": {"x": {}, "y": {"vae": {"pad": "learnable"}}}}, "claims": []},
-            "cells 'x' and 'y' are the same runs: between them 'a' changes nothing in what is "
+            "rows 'x' and 'y' are the same runs: between them 'a' changes nothing in what is "
             "measured",
         ),
         ({"answer": {"kind": "curves"}}, "answer: no measure is called ''; there are: psnr"),
@@ -310,5 +310,5 @@ def test_a_stage_that_cannot_be_run_is_refused(
 
 
 def test_a_cell_that_is_not_there_is_named(ask: Ask) -> None:
-    with pytest.raises(ConfigError, match="--only: no cell has 'other' in its name; there are:"):
+    with pytest.raises(ConfigError, match="--only: no row has 'other' in its name; there are:"):
         ask(only="other")

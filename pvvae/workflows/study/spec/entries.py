@@ -92,7 +92,7 @@ class SweepEntry:
     """Short runs that choose a stage's ``optimizer.lr``, once for all seeds."""
 
     times: tuple[Positive, ...] = (0.25, 0.5, 1.0, 2.0, 4.0)
-    """Learning rates to try, as multiples of the condition's configured learning rate."""
+    """Learning rates to try, as multiples of the row's configured learning rate."""
     rates: tuple[Rate, ...] = ()
     """Absolute learning rates to try, instead of ``times``."""
     share: Rate = 0.2
@@ -125,12 +125,12 @@ class StageEntry:
     alone: bool = False
     """Whether the stage must run with no other run in parallel, as speed measurements need."""
     flops: Flops | Literal["baseline"] | None = None
-    """Training budget in FLOPs for every condition, which determines its number of steps;
-    ``baseline`` uses the FLOPs of the baseline condition. Warm-ups, the GAN's start and the
+    """Training budget in FLOPs for every row, which determines its number of steps;
+    ``baseline`` uses the FLOPs of the baseline row. Warm-ups, the GAN's start and the
     validations keep their share of the steps. The optimizer's FLOPs are included only if the study
     sets ``count_optimizer``."""
     sweep: SweepEntry | None = None
-    """Learning rate sweep that chooses each condition's learning rate; null keeps the one in the
+    """Learning rate sweep that chooses each row's learning rate; null keeps the one in the
     config."""
 
     def __post_init__(self) -> None:
@@ -242,17 +242,17 @@ class Measure(MeasureEntry):
 
 @dataclass(frozen=True, kw_only=True)
 class ClaimEntry:
-    """A hypothesis to test: one condition (``arm``) compared with another on one measure."""
+    """A hypothesis to test: one row (``arm``) compared with another on one measure."""
 
     subject: str
     """Name of the tested change, used as the subject of the sentence that reports the result."""
     measure: str
-    """Name of the measure on which the two conditions are compared."""
+    """Name of the measure on which the two rows are compared."""
     arm: str | dict[str, str]
-    """The condition to test, as a value for each factor, or a single value if the study has one
+    """The row to test, as a value for each factor, or a single value if the study has one
     factor; omitted factors take their baseline value."""
     against: str | dict[str, str] = field(default_factory=dict)
-    """The condition to compare with, written like ``arm``; by default the baseline."""
+    """The row to compare with, written like ``arm``; by default the baseline."""
     over: str = ""
     """Another factor to pool over: runs are paired by seed at each of its values, and all pairs
     enter the comparison."""
@@ -269,7 +269,7 @@ class Answer:
     """Type of analysis: only the table (table), a scaling law (scaling), the best quality for each
     cost (pareto), quality against steps and costs (curves), one measure against another
     (correlation), or a leaderboard by ``y`` with scaling laws for ``curves`` (benchmark). A
-    benchmark runs its cells in their order."""
+    benchmark runs its rows in their order."""
     x: str = ""
     """Quantity on the horizontal axis: a key of an outcome's ``data``, such as ``epochs``
     (scaling), a key of ``costs`` (pareto), or a measure (correlation)."""
@@ -278,7 +278,7 @@ class Answer:
     by: str = ""
     """Factor for which each value gets its own curve; empty draws a single curve."""
     curves: dict[str, tuple[str, ...]] = field(default_factory=dict)
-    """In a benchmark, the cells of each scaling curve, beginning with the largest size."""
+    """In a benchmark, the rows of each scaling curve, beginning with the largest size."""
     summary: bool = False
     """Has no effect any more, since every page opens with a short answer, a figure and a table."""
     steps: bool = field(default=False, metadata={"omit_default": True})

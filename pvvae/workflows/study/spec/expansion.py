@@ -219,7 +219,7 @@ def _check_different(cells: Sequence[Trial]) -> None:
         if other is not cell:
             factors = [repr(factor) for factor in cell.arm if cell.arm[factor] != other.arm[factor]]
             raise ConfigError(
-                f"cells {arm_name(other.arm)!r} and {arm_name(cell.arm)!r} are the same runs: "
+                f"rows {arm_name(other.arm)!r} and {arm_name(cell.arm)!r} are the same runs: "
                 f"between them {' and '.join(factors)} changes nothing in what is measured"
             )
 
@@ -251,7 +251,7 @@ class _Expander:
             return
         if stage in waiting:
             raise ConfigError(
-                f"cell {arm_name(arm)!r}: stages wait for one another: "
+                f"row {arm_name(arm)!r}: stages wait for one another: "
                 f"{' -> '.join([*waiting, stage])}"
             )
         sets = self._sets_of(arm, stage)
@@ -412,7 +412,7 @@ class _Expander:
             try:
                 plain = self._resolve(stage, sets)
             except ConfigError as error:
-                raise ConfigError(f"cell {arm_name(arm)!r}, stage {stage!r}: {error}") from None
+                raise ConfigError(f"row {arm_name(arm)!r}, stage {stage!r}: {error}") from None
             if self._study.stages[stage].seeded:
                 plain = {k: v for k, v in plain.items() if k != "seed"}
             fixed = {k: v for k, v in _as_before(bound(plain)).items() if k not in FREE_KEYS}

@@ -58,7 +58,7 @@ class DeclaredStudy:
     stages: dict[str, StageEntry]
     factors: dict[str, dict[str, dict[str, Sets]]] = field(default_factory=dict)
     """The variables of the experiment, as config overrides nested by factor, value and stage; each
-    combination of values is one experimental condition (cell)."""
+    combination of values is one row."""
     measures: dict[str, MeasureEntry] = field(default_factory=dict)
     laws: dict[str, LawEntry] = field(default_factory=dict)
     """Joint scaling laws by name, in place of ``factors`` and ``measures``; null removes one."""
@@ -99,19 +99,19 @@ class DeclaredStudy:
     small batches, Muon's can exceed the network's own. A study whose budgets were first counted
     without them keeps that count."""
     seeds: tuple[Seed, ...] = (0, 1, 2)
-    """Random seeds; each experimental condition (cell) runs once per seed."""
+    """Random seeds; each row runs once per seed."""
     baseline: dict[str, str] = field(default_factory=dict)
     """The baseline value of each factor, against which its other values are compared; by default
     the first."""
     cells: tuple[dict[str, str], ...] = ()
-    """The experimental conditions to run, each given as a value per factor; an empty list runs
-    every combination. A factor that a cell omits takes its baseline value."""
+    """The rows to run, each given as a value per factor; an empty list runs
+    every combination. A factor that a row omits takes its baseline value."""
     costs: dict[str, ValueReference] = field(default_factory=dict)
-    """Cost columns to report for each condition in addition to its run time, such as parameters or
+    """Cost columns to report for each row in addition to its run time, such as parameters or
     memory."""
     data: str | None = None
     """Name of the stage whose numbers of samples, epochs and steps are reported for each
-    condition."""
+    row."""
     claims: tuple[ClaimEntry, ...] = ()
     answer: Answer = Answer(kind="table")
     paper: dict[str, dict[str, Annotated[float, Range(-1e12, 1e12)]]] = field(default_factory=dict)
@@ -282,12 +282,12 @@ def check_size(study: DeclaredStudy, num_seeds: int) -> None:
     if cells > MOST_CELLS:
         count = f"{cells:,}" if cells < 10**15 else f"about 10^{math.log10(cells):.0f}"
         raise ConfigError(
-            f"factors: {count} cells, and a study may have {MOST_CELLS:,}; use fewer values, or "
+            f"factors: {count} rows, and a study may have {MOST_CELLS:,}; use fewer values, or "
             "list the combinations to run under `cells`"
         )
     if cells * num_seeds > MOST_TRIALS:
         raise ConfigError(
-            f"seeds: {cells:,} cells x {num_seeds:,} seeds, and a study may have {MOST_TRIALS:,} "
+            f"seeds: {cells:,} rows x {num_seeds:,} seeds, and a study may have {MOST_TRIALS:,} "
             "in all; use fewer of either"
         )
 
@@ -346,7 +346,7 @@ def _check_keys(study: DeclaredStudy, entry: StageEntry, keys: Sets) -> None:
             budget_of(value)
         if key == RATE_OF and entry.config and value is not None:
             if entry.sweep is None or not isinstance(value, str | dict):
-                raise ConfigError(f"{key}: names a cell, as a claim does, in a stage with `sweep`")
+                raise ConfigError(f"{key}: names a row, as a claim does, in a stage with `sweep`")
             with prefixed(key):
                 study.arm(labelled(value))
         if key == "run":
@@ -365,7 +365,7 @@ def _check_overlaps(study: DeclaredStudy) -> None:
         ):
             if stage == stage_too and overlap(key, key_too):
                 raise ConfigError(
-                    f"factors {one!r} and {other!r} both set {key} of stage {stage!r}; a cell "
+                    f"factors {one!r} and {other!r} both set {key} of stage {stage!r}; a row "
                     "would have only one of them"
                 )
 
@@ -418,7 +418,7 @@ def _check_sides(study: DeclaredStudy, claim: ClaimEntry) -> None:
     for where in ("arm", "against"):
         with prefixed(where):
             for place in places:
-                known(arm_name({**study.arm(getattr(claim, where)), **place}), cells, "cell")
+                known(arm_name({**study.arm(getattr(claim, where)), **place}), cells, "row")
 
 
 def _check_over(study: DeclaredStudy, claim: ClaimEntry) -> None:
@@ -456,7 +456,7 @@ def _check_answer(study: DeclaredStudy) -> None:
         known(answer.x, (*DATA, *costs), "size")
         cells = list(itertools.chain(*answer.curves.values()))
         for cell in cells:
-            known(cell, map(arm_name, study.arms), "cell")
+            known(cell, map(arm_name, study.arms), "row")
             if cells.count(cell) > 1:
                 raise ConfigError(f"curves: {cell!r} is listed twice; put it on one curve")
     if answer.kind == "scaling":
@@ -481,14 +481,14 @@ def _check_cells(study: DeclaredStudy) -> None:
         other = files.setdefault(plain_name(name), name)
         if other != name:
             raise ConfigError(
-                f"cells {other!r} and {name!r} would share the file {plain_name(name)}; rename a "
+                f"rows {other!r} and {name!r} would share the file {plain_name(name)}; rename a "
                 "value"
             )
     if len(files) < len(study.arms):
-        raise ConfigError("cells: a cell is listed twice")
+        raise ConfigError("cells: a row is listed twice")
     for name in study.paper:
         with prefixed("paper"):
-            known(name, files.values(), "cell")
+            known(name, files.values(), "row")
 
 
 # --- Reading

@@ -168,8 +168,8 @@ def swept_arm(study: DeclaredStudy, arm: Arm, stage: str) -> Arm | None:
     source = study.arm({factor: label for factor, label in whole.items() if factor in kept})
     if RATE_OF in study.sets(source, stage):
         raise ConfigError(
-            f"cell {arm_name(arm)!r}, stage {stage!r}: takes the rate of {arm_name(source)!r}, "
-            f"which sets {RATE_OF} itself; name a cell that is swept"
+            f"row {arm_name(arm)!r}, stage {stage!r}: takes the rate of {arm_name(source)!r}, "
+            f"which sets {RATE_OF} itself; name a row that is swept"
         )
     return source
 

@@ -110,7 +110,7 @@ def test_a_study_without_an_untrained_denoiser_says_so():
 @pytest.mark.parametrize(
     ("word", "message"),
     [
-        ("answer.curves.PV-VAE=[PV-VEA]", "answer: no cell is called 'PV-VEA'"),
+        ("answer.curves.PV-VAE=[PV-VEA]", "answer: no row is called 'PV-VEA'"),
         ("answer.curves.PV-VAE=[Reconstruction 1/4]", "'Reconstruction 1/4' is listed twice"),
         ("answer.kind=table", "curves: only a benchmark has them"),
         ("measures.gfvd.untrained=raw", r"measures\.gfvd\.untrained: no measure is called 'raw'"),
