@@ -90,8 +90,13 @@ def record_project(source: Path, name: str, work: Path) -> None:
     (work / "configs").unlink()
     shutil.rmtree(work / "study/logs")
     (work / "study/index.html").unlink()
+    pack(source, work, HERE / f"{name}.tar.xz")
+
+
+def pack(source, work, path):
+    """Store the folder in an archive that names no folder of this machine."""
     hide_folders(source, work)
-    with tarfile.open(HERE / f"{name}.tar.xz", "w:xz") as archive:
+    with tarfile.open(path, "w:xz") as archive:
         archive.add(work, ".")
 
 

@@ -6,12 +6,11 @@ then cut back to what a kill would have left, which goes to graphs/NAME.tar.xz.
 
 import argparse
 import shutil
-import tarfile
 import tempfile
 from pathlib import Path
 
 from tests.launchers.recipe.conftest import write_videos
-from tests.releases.record import HERE, _python, hide_folders, interrupt
+from tests.releases.record import HERE, _python, interrupt, pack
 
 GRAPHS = HERE / "graphs"
 RECORDED = sorted(path.name.removesuffix(".tar.xz") for path in GRAPHS.glob("*.tar.xz"))
@@ -36,9 +35,7 @@ def record_graphs(source: Path, name: str, work: Path) -> None:
         shutil.rmtree(folder)
     for path in (pipeline / "pipeline.json", study / "index.html", *study.glob("outcomes/*deep*")):
         path.unlink()
-    hide_folders(source, work)
-    with tarfile.open(GRAPHS / f"{name}.tar.xz", "w:xz") as archive:
-        archive.add(work, ".")
+    pack(source, work, GRAPHS / f"{name}.tar.xz")
 
 
 if __name__ == "__main__":

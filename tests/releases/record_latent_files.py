@@ -7,13 +7,12 @@ The folder goes to latent_files/NAME.tar.xz.
 
 import shutil
 import sys
-import tarfile
 import tempfile
 from pathlib import Path
 
 from pvvae.data.video.video import write_video
 from tests.launchers.squares import moving_squares
-from tests.releases.record import HERE, _python, hide_folders
+from tests.releases.record import HERE, _python, pack
 
 FOLDER = HERE / "latent_files"
 RECORDED = sorted(path.name.removesuffix(".tar.xz") for path in FOLDER.glob("*.tar.xz"))
@@ -56,9 +55,7 @@ def record_latent_files(source, name, work):
     for run in ("returned", "runs/vae"):
         for folder in ("clips", "samples"):
             shutil.rmtree(work / run / folder, ignore_errors=True)
-    hide_folders(source, work)
-    with tarfile.open(FOLDER / f"{name}.tar.xz", "w:xz") as archive:
-        archive.add(work, ".")
+    pack(source, work, FOLDER / f"{name}.tar.xz")
 
 
 if __name__ == "__main__":

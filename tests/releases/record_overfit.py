@@ -9,13 +9,12 @@ import os
 import shutil
 import subprocess
 import sys
-import tarfile
 import tempfile
 from contextlib import suppress
 from pathlib import Path
 from unittest import mock
 
-from tests.releases.record import HERE, _python, hide_folders, interrupt
+from tests.releases.record import HERE, _python, interrupt, pack
 
 FOLDER = HERE / "overfit"
 RECORDED = sorted(path.name.removesuffix(".tar.xz") for path in FOLDER.glob("*.tar.xz"))
@@ -53,9 +52,7 @@ def record_overfit(source, name, work):
         shutil.rmtree(folder)
     for path in runs.glob("slurm/*.json"):
         path.write_text(path.read_text().replace(sys.executable, "python"))
-    hide_folders(source, work)
-    with tarfile.open(FOLDER / f"{name}.tar.xz", "w:xz") as archive:
-        archive.add(work, ".")
+    pack(source, work, FOLDER / f"{name}.tar.xz")
 
 
 if __name__ == "__main__":

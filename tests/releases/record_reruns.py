@@ -7,13 +7,12 @@ goes to reruns/NAME.tar.xz.
 
 import shutil
 import sys
-import tarfile
 import tempfile
 from pathlib import Path
 
 from pvvae.data.video.video import write_video
 from tests.launchers.squares import moving_squares
-from tests.releases.record import HERE, _python, hide_folders
+from tests.releases.record import HERE, _python, pack
 
 FOLDER = HERE / "reruns"
 RECORDED = sorted(path.name.removesuffix(".tar.xz") for path in FOLDER.glob("*.tar.xz"))
@@ -58,9 +57,7 @@ def record_reruns(source, name, work):
     _python(source, work, "-c", BATCH)
     for folder in (*work.glob("runs/logs"), *work.glob("__pycache__")):
         shutil.rmtree(folder)
-    hide_folders(source, work)
-    with tarfile.open(FOLDER / f"{name}.tar.xz", "w:xz") as archive:
-        archive.add(work, ".")
+    pack(source, work, FOLDER / f"{name}.tar.xz")
 
 
 if __name__ == "__main__":

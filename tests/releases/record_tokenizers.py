@@ -7,13 +7,12 @@ tokenizers/NAME.tar.xz.
 
 import shutil
 import sys
-import tarfile
 import tempfile
 from pathlib import Path
 
 from pvvae.data.video.video import write_video
 from tests.launchers.squares import moving_squares
-from tests.releases.record import HERE, _python, hide_folders
+from tests.releases.record import HERE, _python, pack
 
 FOLDER = HERE / "tokenizers"
 RECORDED = sorted(path.name.removesuffix(".tar.xz") for path in FOLDER.glob("*.tar.xz"))
@@ -47,9 +46,7 @@ def record_tokenizers(source, name, work):
     _python(source, work, "-c", EXPECTED)
     for folder in ("freed/clips", "freed/samples", "runs/vae/clips", "runs/vae/samples"):
         shutil.rmtree(work / folder, ignore_errors=True)
-    hide_folders(source, work)
-    with tarfile.open(FOLDER / f"{name}.tar.xz", "w:xz") as archive:
-        archive.add(work, ".")
+    pack(source, work, FOLDER / f"{name}.tar.xz")
 
 
 if __name__ == "__main__":
