@@ -89,7 +89,7 @@ def memorising_warning(uses: Mapping[str, DataUse | None]) -> str:
     if not excess:
         return ""
     factor, name, use = max(excess, key=lambda one: one[0])
-    others = f" ({len(excess)} runs are)" if len(excess) > 1 else ""
+    others = f" ({len(excess)} runs have this risk)" if len(excess) > 1 else ""
     clips = "distinct clips" if use.overlapping else "clips"
     return (
         f"{name}: makes {use.passes:,.0f} passes over {use.clips:,} {clips}, and is likely to "

@@ -126,9 +126,11 @@ def against_controls(groups: Sequence[RunGroup], *, only_losses: bool = False) -
 
 
 def _validated(groups: Sequence[RunGroup]) -> str:
-    """How each VAE's predictive stage, or else its last one, compares with baseline and start."""
+    """How a VAE without an evaluation compares with its baseline and its start in training."""
     sentences = []
     for group in groups:
+        if number(results_of(group), RECONSTRUCTION, "psnr") is not None:
+            continue
         record = group.holding("video_vae", "decoder", "image_vae")
         if record and (outcome := verdict(record.metrics)):
             stage = f"<code>{escape(record.stage)}</code>"
@@ -236,26 +238,39 @@ def _predicted(groups: Sequence[RunGroup]) -> str:
 
 def _predicted_motion(groups: Sequence[RunGroup]) -> str:
     """Describe how well each VAE predicts motion, since blurring alone also lowers the error."""
-    sentences = []
+    positions, motions, poor = [], [], []
     for group in groups:
         motion = number(results_of(group), RECONSTRUCTION, "predicted_motion_explained")
         error = number(results_of(group), RECONSTRUCTION, "position_error")
         frozen = number(results_of(group), RECONSTRUCTION, "frozen_position_error")
-        hardly = " It therefore hardly predicts motion, and a lower error may be due to blurring."
         if error is not None and frozen:
-            sentences.append(
-                f"{name(group)} predicts the ball's position with an error of <b>{error:.2f} "
-                f"pixels</b>, compared with {frozen:.2f} for a frozen frame."
-                f"{hardly if 1 - error / frozen < LEAST_MOTION else ''} Scores based on optical "
-                "flow are left out, because it misses most of a ball's motion."
-            )
+            motion = 1 - error / frozen
+            positions.append(f"<b>{error:.2f} pixels</b> for {name(group)}")
         elif motion is not None:
             amount = f"{motion:z.2f}".replace("-", "−")
-            sentences.append(
-                f"The prediction of {name(group)} explains <b>{amount}</b> of the motion, on a "
-                "scale from 0 for a frozen frame to 1 for a perfect prediction."
-                f"{hardly if motion < LEAST_MOTION else ''}"
-            )
+            motions.append(f"<b>{amount}</b> for {name(group)}")
+        if motion is not None and motion < LEAST_MOTION:
+            poor.append(name(group))
+    sentences = []
+    if positions:
+        errors = (number(results_of(g), RECONSTRUCTION, "frozen_position_error") for g in groups)
+        frozen_errors = list(dict.fromkeys(f"{one:.2f}" for one in errors if one))
+        sentences.append(
+            f"The error of the ball's predicted position is {_listed(positions)}, compared with "
+            f"{_listed(frozen_errors)} for a frozen frame. Scores based on optical flow are left "
+            "out, because it misses most of a ball's motion."
+        )
+    if motions:
+        sentences.append(
+            f"The share of the motion that is predicted is {_listed(motions)}, where a frozen "
+            "frame has 0 and a perfect prediction has 1."
+        )
+    if poor:
+        verb = "predicts" if len(poor) == 1 else "predict"
+        sentences.append(
+            f"{_listed(poor)} therefore hardly {verb} motion, and a lower error may be due to "
+            "blurring."
+        )
     return " ".join(sentences)
 
 

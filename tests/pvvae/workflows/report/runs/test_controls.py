@@ -69,7 +69,7 @@ def test_the_summary_says_where_the_network_loses(cnn, monkeypatch):
     untrained = "cnn loses to an untrained denoiser in FVD (1,234.50 against 1,000.00)."
     assert pca + untrained in words
     assert pca + wins + untrained in text(control_tables(find_groups(cnn)))
-    assert "explains 0.02 of the motion" in words and "therefore hardly predicts motion" in words
+    assert "is predicted is 0.02 for cnn" in words and "therefore hardly predicts motion" in words
 
 
 @pytest.mark.parametrize(

@@ -90,3 +90,17 @@ def test_of_many_networks_only_the_best_are_named(runs, tmp_path, monkeypatch):
         "This report compares 5 networks. cnn has the highest PSNR (22.50 dB). cnn has the lowest "
         "prediction error relative to a frozen frame (−9.1%). cnn has the lowest FVD (1,234)."
     )
+
+
+def test_no_sentence_is_repeated_for_each_vae(runs, tmp_path):
+    copy = shutil.copytree(runs, tmp_path / "toy")
+    for name, motion in (("cnn", 0.01), ("vit", -0.02)):
+        path = copy / name / "evaluate_reconstruction" / "results.json"
+        results = json.loads(path.read_text())
+        results["metrics"]["predicted_motion_explained"] = {"value": motion}
+        path.write_text(json.dumps(results))
+    text = words(copy)
+    assert "is predicted is 0.01 for cnn and −0.02 for vit" in text
+    assert "cnn and vit therefore hardly predict motion" in text
+    forms = [re.sub(r"cnn|vit|[−\d.]+", "", one) for one in re.split(r"\.\s", text)]
+    assert len(set(forms)) == len(forms)
