@@ -341,3 +341,32 @@ def test_the_table_of_vit_and_vit_plus_has_the_stored_means(study, measure, star
         )
         cells.append(f"{last:.{digits}f} ({first:z.{digits}f})")
     assert f"| {' | '.join(cells)} |" in citing(study.name)
+
+
+def claims_of(page):
+    lines = re.findall(r"^\| ((?:Table|Figure) \d.*) \|$", page.read_text(), re.M)
+    return [[cell.strip() for cell in line.split("|")] for line in lines]
+
+
+CLAIMS = claims_of(ROOT / "docs/results.md")
+
+
+def test_the_table_of_claims_covers_the_papers_tables_and_figure():
+    wanted = {*(f"Table {n}" for n in "34567"), *(f"Figure 5{part}" for part in "abcd")}
+    assert {row[0] for row in CLAIMS} == wanted
+
+
+@pytest.mark.parametrize("row", CLAIMS, ids=lambda row: row[1])
+def test_a_claims_verdict_has_the_figures_of_the_section_that_it_links_to(row):
+    *_, ours, verdict = row
+    assert verdict in ("agrees", "disagrees", "no clear effect", "not tested")
+    assert bool(ours) == (verdict != "not tested")
+    if ours:
+        page, anchor = re.search(r"\]\(([^)#]*)#?([^)]*)\)", ours).groups()
+        text = (ROOT / "docs" / (page or "results.md")).read_text()
+        sections = (part.partition("\n") for part in re.split(r"\n#+ ", text))
+        heads = {re.sub(r"[^\w -]", "", h).lower().replace(" ", "-"): s for h, _, s in sections}
+        (figure,) = changes(ours)
+        assert figure in changes(heads[anchor] if anchor else text)
+        low, high = map(float, re.search(r"\[(.*), (.*)\]", figure).groups())
+        assert (low <= 0 <= high) == (verdict == "no clear effect")
