@@ -118,7 +118,7 @@ def test_the_verdict_on_prediction_follows_from_the_stored_outcomes(tmp_path):
     assert cli.main(["study", str(file), "--report", "--out", str(tmp_path)]) == 0
     page = (tmp_path / "study.md").read_text()
     assert "16 of 16 runs" in page
-    assert "This study cannot tell: its positive control is not separated" in page
+    assert "This study cannot tell: its positive control should have come out worse, but" in page
     computed = {change_from_dropping_alone(name) for name in ("gfvd", "steadiness", "speed")}
     assert computed <= changes(citing(PREDICTION.name)) <= changes(page)
     assert "| Compared with Dropped but not predicted |" in page and "not corrected" not in page

@@ -66,7 +66,7 @@ factors:
 answer: {kind: benchmark, y: motion, summary: true}
 measures:
   motion: {stage: continued, value: motion_explained, untrained: untrained_motion}
-  ceiling: {stage: continued, value: reconstruction_motion_explained, label: by reconstructions, better: higher}
+  ceiling: {stage: continued, value: reconstruction_motion_explained, label: motion explained by reconstructions, better: higher}
   untrained_motion: {stage: continued, value: untrained_motion_explained, label: motion explained at step 0, better: higher, optional: true}
   gfvd: {stage: continued, value: fvd, untrained: untrained}
   rfvd: {stage: continued, value: reconstruction_fvd, label: FVD of reconstructions}

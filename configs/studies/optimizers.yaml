@@ -79,7 +79,7 @@ measures:
   pca: {stage: vae, of: held_out, value: pca_psnr, better: higher, optional: true}
   lpips: {stage: vae, of: held_out, value: lpips}
   motion: {stage: continued, value: motion_explained}
-  ceiling: {stage: continued, value: reconstruction_motion_explained, label: by reconstructions, better: higher}
+  ceiling: {stage: continued, value: reconstruction_motion_explained, label: motion explained by reconstructions, better: higher}
   gfvd: {stage: continued, value: fvd}
   frozen: {stage: continued, value: frozen_fvd, label: FVD of a frozen frame}
   early_motion: {stage: latte, of: held_out, value: motion_explained, label: motion explained in training}

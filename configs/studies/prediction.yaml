@@ -54,7 +54,7 @@ factors:
 answer: {kind: benchmark, y: motion, summary: true}
 measures:
   motion: {stage: continued, value: motion_explained}
-  ceiling: {stage: continued, value: reconstruction_motion_explained, label: by reconstructions, better: higher}
+  ceiling: {stage: continued, value: reconstruction_motion_explained, label: motion explained by reconstructions, better: higher}
   gfvd: {stage: continued, value: fvd}
   frozen: {stage: continued, value: frozen_fvd, label: FVD of a frozen frame}
   prediction: {stage: continued, value: predicted_motion_explained, optional: true}

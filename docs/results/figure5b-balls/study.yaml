@@ -27,4 +27,4 @@ measures:
 claims:
   - {subject: Prediction, measure: gfvd, arm: {objective: Prediction}, against: {objective: Reconstruction}, over: data}
   - {subject: Prediction with all clips, measure: gfvd, arm: {objective: Prediction, data: all}, against: {objective: Reconstruction, data: all}}
-  - {subject: Training the VAE on only 32 clips, measure: gfvd, arm: {data: 32 videos}, against: {data: all}, expected: worse}
+  - {subject: training the VAE on only 32 clips, measure: gfvd, arm: {data: 32 videos}, against: {data: all}, expected: worse}

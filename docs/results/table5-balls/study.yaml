@@ -16,4 +16,4 @@ measures:
 claims:
   - {subject: Dropping up to 100% instead of 50%, measure: gfvd, arm: 100%, against: 50%}
   - {subject: Dropping up to 75% instead of 50%, measure: gfvd, arm: 75%, against: 50%}
-  - {subject: Recoding the latents, measure: gfvd, arm: Recoded control, against: 100%, expected: worse}
+  - {subject: recoding the latents, measure: gfvd, arm: Recoded control, against: 100%, expected: worse}

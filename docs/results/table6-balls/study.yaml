@@ -17,4 +17,4 @@ measures:
   position: {stage: rebuilt, value: position_error}
 claims:
   - {subject: The learnable pad, measure: gfvd, arm: Learnable, against: Gaussian}
-  - {subject: Recoding the latents, measure: gfvd, arm: Recoded control, against: Learnable, expected: worse}
+  - {subject: recoding the latents, measure: gfvd, arm: Recoded control, against: Learnable, expected: worse}

@@ -22,4 +22,4 @@ claims:
   - {subject: Causal attention, measure: position, arm: causal, against: vit}
   - {subject: Our head, measure: psnr, arm: vit_plus, against: vit}
   - {subject: Our head, measure: gfvd, arm: vit_plus, against: vit}
-  - {subject: Recoding the latents, measure: gfvd, arm: Recoded control, against: vit, expected: worse}
+  - {subject: recoding the latents, measure: gfvd, arm: Recoded control, against: vit, expected: worse}

@@ -121,10 +121,9 @@ def qualified(
 def _unconfirmed(control: Answered) -> str:
     if control.verdict == "open" and control.gaps:
         return f"its positive control has not finished ({'; '.join(control.gaps)})"
-    return (
-        f"its positive control is not separated, although it should have come out "
-        f"{control.claim.expected}: {control.sentence.removesuffix('.')}"
-    )
+    subject = control.claim.subject
+    found = control.sentence.removesuffix(".").replace(capitalised(subject), subject, 1)
+    return f"its positive control should have come out {control.claim.expected}, but {found}"
 
 
 def _unlearned(measure: Measure, names: Sequence[str], *, subject: str = "") -> str:

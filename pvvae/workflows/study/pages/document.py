@@ -26,8 +26,10 @@ from pvvae.workflows.report.tables.formats import (
     printed,
 )
 from pvvae.workflows.report.tables.grid import Grid
+from pvvae.workflows.study.cells import listed
 from pvvae.workflows.study.pages.drawing import Plot, added_style, write_plot_files
 from pvvae.workflows.study.pages.tables import narrowed
+from pvvae.workflows.study.spec.study import Study
 from pvvae.workflows.study.wording import capitalised
 
 ANNOTATED_COLUMNS = 5
@@ -69,6 +71,8 @@ class Document:
     table: Grid | None
     standing: str
     """A sentence that counts the finished runs."""
+    setting: str = ""
+    """A sentence that names the videos and the size."""
     is_whole: bool
     warnings: Sequence[str]
     note: str
@@ -79,6 +83,14 @@ class Document:
     plain: Mapping[str, Any]
     """The content of ``study.json``."""
     csv: str
+
+
+def setting_of(study: Study) -> str:
+    """The sentence with the variables that all rows share; empty if the study has none."""
+    given = [
+        f"{name}={value}" for name in ("videos", "size") if (value := study.variables.get(name))
+    ]
+    return f"All rows use {listed(given)}." if given else ""
 
 
 def write_document(document: Document, folder: Path) -> Path:
@@ -111,6 +123,8 @@ def _html(document: Document, parts: Sequence[Part]) -> str:
     answer = "".join(f"<p>{printed(sentence)}</p>" for sentence in document.answer)
     look = "caption" if document.is_whole else "notice"
     standing = f'<p class="{look}">{printed(document.standing)}</p>'
+    if document.setting:
+        standing += f'<p class="caption">{printed(document.setting)}</p>'
     if document.warnings:
         standing += '<p class="notice">Read the <a href="#warnings">warnings</a> below.</p>'
     figure = _figure(document.plot, document.caption) if document.plot else ""
@@ -157,7 +171,7 @@ def _table(grid: Grid) -> str:
 def markdown_of(document: Document, parts: Sequence[Part]) -> str:
     """The page as Markdown. Of the figures, it shows only the opening one."""
     blocks = [f"# {_heading(document.title)}", *map(paragraph, document.answer)]
-    blocks.append(markdown_escaped(document.standing))
+    blocks += [markdown_escaped(document.standing), paragraph(document.setting)]
     if (plot := document.plot) is not None:
         blocks.append(f"![{markdown_escaped(plot.title)}](<plots/{plot.name}.svg>)")
         blocks.append(paragraph(document.caption))

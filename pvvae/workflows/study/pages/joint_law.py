@@ -24,7 +24,7 @@ from pvvae.workflows.study.answers.doubts import CANNOT_TELL
 from pvvae.workflows.study.answers.learning_rates import law_edge_warnings, short_sweep_warnings
 from pvvae.workflows.study.cells import cells_of, standing
 from pvvae.workflows.study.outcomes import Outcome, arm_name, plain_name
-from pvvae.workflows.study.pages.document import Document, Part, write_document
+from pvvae.workflows.study.pages.document import Document, Part, setting_of, write_document
 from pvvae.workflows.study.pages.drawing import (
     GREY,
     INK,
@@ -452,6 +452,7 @@ def write_law_page(
         caption=f"{MARKS} Bands are 90% intervals.",
         table=table if table.lines else None,
         standing=standing(cells),
+        setting=setting_of(study),
         is_whole=all(len(law.runs) >= law.planned for law in laws),
         warnings=[
             *short_sweep_warnings(study),

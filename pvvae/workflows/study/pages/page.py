@@ -10,8 +10,9 @@ from pvvae.workflows.report.tables.grid import Grid, GridCell, Line
 from pvvae.workflows.study.analysis import Analysis, analyse, control_warnings, weak_row_warnings
 from pvvae.workflows.study.answers.claims import is_seen
 from pvvae.workflows.study.answers.learning_rates import Swept, edge_warnings
+from pvvae.workflows.study.cells import without_repeated_curves
 from pvvae.workflows.study.outcomes import Outcome, arm_name
-from pvvae.workflows.study.pages.document import Document, Part, write_document
+from pvvae.workflows.study.pages.document import Document, Part, setting_of, write_document
 from pvvae.workflows.study.pages.drawing import Plot, drawing, finished, legend, look_of, value_axis
 from pvvae.workflows.study.pages.joint_law import answer_of_laws, write_law_page
 from pvvae.workflows.study.pages.plots import (
@@ -32,6 +33,7 @@ from pvvae.workflows.study.pages.tables import (
 )
 from pvvae.workflows.study.scaling.joint_law_analysis import analyse_law
 from pvvae.workflows.study.scaling.power_law_sentences import identified
+from pvvae.workflows.study.spec.entries import Measure
 from pvvae.workflows.study.spec.law_study import LawStudy
 from pvvae.workflows.study.spec.study import Study
 from pvvae.workflows.study.statistics.effects import POWER
@@ -207,6 +209,7 @@ def write_study_page(
         caption=caption,
         table=means_grid(analysis),
         standing=analysis.standing,
+        setting=setting_of(study),
         is_whole=analysis.whole,
         warnings=[
             *edge_warnings(analysis.sweeps),
@@ -265,7 +268,7 @@ def _parts(analysis: Analysis) -> list[Part]:
         Part(
             key="curves",
             head="Convergence",
-            lead=f"{MEANS_OF_CURVES} {_about_costs(analysis)}",
+            lead=f"{_about_curves(analysis, analysis.study.columns)} {_about_costs(analysis)}",
             plots=curve_plots(analysis),
         ),
         Part(
@@ -285,6 +288,14 @@ def _parts(analysis: Analysis) -> list[Part]:
         ),
         Part(key="again", head="Make it again", commands=list(filter(None, [analysis.command]))),
     ]
+
+
+def _about_curves(analysis: Analysis, measures: Sequence[Measure]) -> str:
+    """How to read the curves of these measures."""
+    rows = analysis.full_size
+    if any(len(without_repeated_curves(rows, measure)) < len(rows) for measure in measures):
+        return f"{MEANS_OF_CURVES} Of the rows that share a run, only the first is drawn."
+    return MEANS_OF_CURVES
 
 
 def _about_costs(analysis: Analysis) -> str:
@@ -310,7 +321,8 @@ def _first_plot(analysis: Analysis, parts: Sequence[Part]) -> tuple[Plot | None,
     if not found:
         return None, ""
     plot, part = found[0]
-    return plot, MEANS_OF_CURVES if part.key == "curves" else part.lead
+    is_curve = part.key == "curves"
+    return plot, _about_curves(analysis, [analysis.main_measure]) if is_curve else part.lead
 
 
 def _folds(head: str, outcomes: Sequence[Outcome]) -> str:

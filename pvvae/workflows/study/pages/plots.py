@@ -8,7 +8,7 @@ import numpy as np
 
 from pvvae.workflows.study.analysis import Analysis
 from pvvae.workflows.study.answers.cost_comparison import COSTS, cost_of, pareto_front
-from pvvae.workflows.study.cells import Condition
+from pvvae.workflows.study.cells import Condition, without_repeated_curves
 from pvvae.workflows.study.pages.drawing import (
     GREY,
     Plot,
@@ -137,7 +137,8 @@ def curve_plots(analysis: Analysis) -> list[Plot]:
     """Plot the measures logged during training over steps, FLOPs and time, without step 0."""
     plots = []
     for measure in analysis.study.columns:
-        by_steps = {c.name: found for c in analysis.full_size if (found := c.looks(measure.name))}
+        rows = without_repeated_curves(analysis.full_size, measure)
+        by_steps = {row.name: found for row in rows if (found := row.looks(measure.name))}
         if not by_steps:
             continue
         plots.append(_curves(analysis, measure, "steps", by_steps))
@@ -155,7 +156,8 @@ def _curves(analysis: Analysis, measure: Measure, over: str, curves: CostCurves)
     # The rows of a scaling curve share a colour elsewhere, but here each needs its own.
     numbers = colours if len(set(colours)) == len(cells) else range(len(cells))
     series = [(cell.name, look_of(number)) for cell, number in zip(cells, numbers, strict=True)]
-    with drawing(name, x=_cost_label(over), y=label) as axes:
+    x = f"steps of the stage {measure.stage}" if over == "steps" else _cost_label(over)
+    with drawing(name, x=x, y=label) as axes:
         values: list[float] = []
         for row, look in series:
             # The mean ends with the shortest curve, since the longer ones alone would bias it.

@@ -15,12 +15,12 @@ from pvvae.workflows.study.analysis import Analysis, measured_controls
 from pvvae.workflows.study.answers.claims import amount, compared_cells, ends_of, pooled_effect
 from pvvae.workflows.study.answers.cost_comparison import COSTS, shown, title
 from pvvae.workflows.study.answers.doubts import step_zero
-from pvvae.workflows.study.cells import Condition, cell_of
+from pvvae.workflows.study.cells import Condition, cell_of, listed
 from pvvae.workflows.study.outcomes import Outcome, arm_name, plain_outcome, size_name
 from pvvae.workflows.study.scaling.power_law import seen_size
 from pvvae.workflows.study.spec.entries import ClaimEntry, Measure, ValueReference
 from pvvae.workflows.study.statistics.effects import mean_with_interval
-from pvvae.workflows.study.wording import capitalised, decimals
+from pvvae.workflows.study.wording import capitalised, decimals, plain_minus, with_space
 
 Pairs = Sequence[tuple[Condition, Condition]]
 """Cells, each with the cell that it is compared with."""
@@ -29,6 +29,8 @@ DATA = {"unique_samples": "Unique samples", "epochs": "Epochs", "steps": "Steps"
 PAPER = "The paper's figures come from other sizes and data, so compare only their directions"
 MOST_COLUMNS = 8
 """The most columns of a table of means or changes. Ours: so many fit a page of a paper."""
+MOST_BASELINES = 4
+"""The most measures in the sentence below the opening table; further ones get columns. Ours."""
 
 
 def data_columns(analysis: Analysis) -> dict[str, str]:
@@ -57,20 +59,54 @@ def _opening_size(analysis: Analysis) -> str:
     return "parameters" if len(counts) > 1 and not _is_measured("parameters", analysis) else ""
 
 
+def _baselines(analysis: Analysis) -> list[Measure]:
+    """The first measures that depend on neither the row nor its training, such as the PCA's."""
+    cells, figures = analysis.cells, analysis.study.paper.values()
+    judged = [analysis.main_measure, *(claim.measure for claim in analysis.claims)]
+
+    def is_fixed(measure: Measure) -> bool:
+        values = cells[0].values(measure.name)
+        return bool(values) and all(
+            cell.values(measure.name) == values
+            and step_zero(cell, measure) in ({}, values)
+            and not cell.gaps(measure)
+            for cell in cells
+        )
+
+    return [
+        measure
+        for measure in (*_shown(analysis), *measured_controls(analysis))
+        if len(cells) > 1 and measure not in judged and is_fixed(measure)
+        if not any(measure.name in row for row in figures)
+    ][:MOST_BASELINES]
+
+
+def _columns(analysis: Analysis) -> list[Measure]:
+    baselines = _baselines(analysis)
+    return [m for m in (*_shown(analysis), *measured_controls(analysis)) if m not in baselines]
+
+
 def _opening_measures(analysis: Analysis) -> list[Measure]:
-    room = MOST_COLUMNS - 1 - bool(_opening_size(analysis))
-    return [*_shown(analysis), *measured_controls(analysis)][:room]
+    return _columns(analysis)[: MOST_COLUMNS - 1 - bool(_opening_size(analysis))]
 
 
 def means_grid(analysis: Analysis) -> Grid:
-    """The opening table: each row's means of the most important measures."""
-    return _means(analysis, _opening_measures(analysis), x=_opening_size(analysis))
+    """The opening table: each row's means of the most important measures, and the baselines."""
+    grid = _means(analysis, _opening_measures(analysis), x=_opening_size(analysis))
+    said = []
+    for measure in _baselines(analysis):
+        mean = fmean(analysis.cells[0].values(measure.name).values())
+        value = plain_minus(f"{mean:z,.{decimals(abs(mean), 3) if mean else 0}f}")
+        said.append(f"the {measure.label} is {value}{with_space(measure.unit)}")
+    return (
+        replace(grid, remarks=(*grid.remarks, f"In every row, {listed(said)}.")) if said else grid
+    )
 
 
 def further_grids(analysis: Analysis) -> list[Grid]:
     """The tables of the measures for which the opening table has no room."""
     shown = _opening_measures(analysis)
-    rest = [m for m in (*_shown(analysis), *measured_controls(analysis)) if m not in shown]
+    rest = [measure for measure in _columns(analysis) if measure not in shown]
     room = MOST_COLUMNS - 1
     return [_means(analysis, rest[at : at + room]) for at in range(0, len(rest), room)]
 

@@ -58,8 +58,8 @@ def test_rows_that_learn_and_a_separated_control_allow_conclusions():
 @pytest.mark.parametrize(
     ("study", "found", "reason"),
     [
-        (STUDY, outcomes(defect=0.2), "its positive control is not separated"),
-        (STUDY, outcomes(defect=0.4), "its positive control is not separated"),
+        (STUDY, outcomes(defect=0.2), "its positive control should have come out worse, but"),
+        (STUDY, outcomes(defect=0.4), "its positive control should have come out worse, but"),
         (STUDY, outcomes()[:6], "its positive control has not finished"),
         (STUDY, outcomes()[:7], "its positive control has not finished"),
         (

@@ -333,3 +333,41 @@ def test_speeds_stand_beside_their_spread_and_the_load_where_those_are_known(
         assert "[1.5, 2.5]" in known and "others 0.1 of 4 cores" in known
     assert "too busy" not in pages[1.0] and "others 1.0 of 4 cores" in pages[1.0]
     assert "others 3.8 of 4 cores: too busy to compare" in pages[3.8]
+
+
+def test_a_baseline_that_all_rows_share_is_stated_once_below_the_table():
+    measures = {"pca": MeasureEntry(stage=GFVD_ENTRY.stage, value="pca_psnr", better="higher")}
+    question = replace(QUESTION, measures=QUESTION.measures | measures)
+    found = [
+        Outcome(arm=arm, seed=seed, values={"gfvd": 100.0 * n + seed, "pca": 22.0 + seed / 10})
+        for n, arm in enumerate((BASELINE, PREDICTIVE), 1)
+        for seed in question.seeds
+    ]
+
+    def heads_and_remark(runs):
+        grid = means_grid(analyse(question, runs))
+        return " ".join(entry.text for entry in grid.head.entries), grid.remarks[-1]
+
+    heads, remark = heads_and_remark(found)
+    assert "PCA" not in heads and remark == "In every row, the PSNR of the PCA is 22.1 dB."
+    assert further_grids(analyse(question, found)) == []
+    found[0] = replace(found[0], values={"gfvd": 100.0, "pca": 20.0})
+    heads, remark = heads_and_remark(found)
+    assert "PCA" in heads and "PCA" not in remark
+
+
+def test_a_row_that_shares_a_run_does_not_hide_its_curve():
+    question = STUDIES["curves"][0]
+    curves = {"gfvd": ((100.0, 300.0), (200.0, 250.0))}
+    found = [replace(one, curves=curves) for one in cost_outcomes()]
+    analysis = analyse(question, found)
+    svg = plots.curve_plots(analysis)[0].svg
+    assert [cell.name for cell in analysis.cells if f">{cell.name}<" in svg] == [
+        analysis.cells[0].name
+    ]
+
+
+def test_the_opening_names_the_videos_and_the_size(tmp_path):
+    question = replace(QUESTION, variables={"videos": "<my clips>", "size": "mini"})
+    page = write_study_page(question, whole_study(), tmp_path).read_text()
+    assert "All rows use videos=&lt;my clips&gt; and size=mini." in page.partition("<table")[0]
