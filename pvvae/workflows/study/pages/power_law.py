@@ -31,14 +31,10 @@ from pvvae.workflows.study.scaling.power_law_sentences import identified
 from pvvae.workflows.study.scaling.stored_forecasts import SizeForecast
 from pvvae.workflows.study.spec.entries import Measure
 
-FORECAST = {
-    "color": INK,
-    "marker": "*",
-    "markersize": 7,
-    "markerfacecolor": "none",
-    "linestyle": "",
-}
-"""The look of a forecast."""
+FORECAST = {"color": INK, "marker": "_", "markersize": 13, "linestyle": ""}
+"""The look of a forecast. It is a wide bar, so that the result on top of it stays visible."""
+TRIVIAL = {"color": GREY, "linewidth": 0.8, "linestyle": (0, (1, 1.5))}
+"""The look of the trivial forecast, which repeats the loss of the largest fitted size."""
 
 
 def scaling_plots(analysis: Analysis) -> list[Plot]:
@@ -93,11 +89,17 @@ def _over_sizes(analysis: Analysis, measure: Measure) -> Plot | None:
                 means_with_band(axes, sizes, seeds, looks[curve])
             values += [value for one in seeds for value in one]
         for forecast in forecasts:
-            values += _forecast(axes, forecast, looks[forecast.curve])
+            values += _forecast(
+                axes, forecast, looks[forecast.curve] if _named(looks) else FORECAST
+            )
         places = [size for rows in curves.values() for size, _ in rows]
         size_axis(axes, places + [forecast.seen for forecast in forecasts])
         value_axis(axes, values, log=bool(laws))
-        legend(axes, _named(looks) + [("Forecast", FORECAST)] * bool(forecasts))
+        series = _named(looks)
+        if forecasts:
+            series = series or [("Measured", look | {"linestyle": ""}) for look in looks.values()]
+            series += [("Forecast", FORECAST), ("Trivial forecast", TRIVIAL)]
+        legend(axes, series)
         marks = "line: the law; band: its 90% interval" if laws else "band: 95% interval"
         title = f"{label} over the {size_name(study.answer.x)}"
         return finished(axes, name, title=title, marks=f"dot: mean, among its runs; {marks}")
@@ -127,7 +129,9 @@ def _forecast(axes: Any, forecast: SizeForecast, look: Look) -> list[float]:
     loss = forecast.loss
     ends = [loss.low, loss.high] if math.isfinite(loss.high) else []
     axes.plot([forecast.seen] * len(ends), ends, "_-", color=look["color"], linewidth=0.7)
-    axes.plot([forecast.seen], [loss.value], markeredgewidth=0.7, zorder=3, **FORECAST)
+    axes.plot([forecast.seen], [loss.value], zorder=1.5, **FORECAST)
+    largest = max(run.size for run in forecast.fitted)
+    axes.plot([largest, forecast.seen], [forecast.trivial] * 2, zorder=1.5, **TRIVIAL)
     return [loss.value, *(end for end in ends if 0.5 < end / loss.value < 2)]
 
 

@@ -97,7 +97,8 @@ def means_grid(analysis: Analysis) -> Grid:
     for measure in _baselines(analysis):
         mean = fmean(analysis.cells[0].values(measure.name).values())
         value = plain_minus(f"{mean:z,.{decimals(abs(mean), 3) if mean else 0}f}")
-        said.append(f"the {measure.label} is {value}{with_space(measure.unit)}")
+        label = measure.label + "," * ("," in measure.label)
+        said.append(f"the {label} is {value}{with_space(measure.unit)}")
     return (
         replace(grid, remarks=(*grid.remarks, f"In every row, {listed(said)}.")) if said else grid
     )
@@ -257,17 +258,18 @@ def _grid_of_changes(analysis: Analysis, lines: Sequence[Line], against: str) ->
 
 def runs_grid(analysis: Analysis) -> Grid:
     """The table of each cell and seed: its values, time and machine, or why it does not count."""
-    study, notes = analysis.study, Footnotes()
-    lines = []
+    notes, lines = Footnotes(), []
+    absent = [measure for measure in analysis.study.scores if measure not in _shown(analysis)]
+    columns = [measure for measure in analysis.study.columns if measure not in absent]
     for cell in analysis.cells:
         name = GridCell(text=cell.name, colour=analysis.colour(cell))
         for seed in cell.seeds:
-            lines.append(_run(name, cell, seed, study.columns, notes))
+            lines.append(_run(name, cell, seed, columns, notes))
     head = (
         _corner(analysis),
         GridCell(text="Seed"),
         GridCell(text="State"),
-        *(_head(measure) for measure in study.columns),
+        *map(_head, columns),
         GridCell(text="Time"),
         GridCell(text="Machine"),
     )

@@ -106,8 +106,12 @@ def _form(found: Scaling) -> str:
     law = f"an exponent of {exponent} and {f'a floor of {floor}' if shows else 'no clear floor'}"
     if not found.is_tested:
         return f"and a power law through these sizes has {law}, but three sizes cannot test it"
-    start = f" from {found.smallest:,.0f} on" if found.of_all_sizes else ""
-    return f"following a power law{start} with {law}"
+    span = f" from {found.smallest:,.0f}" if found.of_all_sizes else ""
+    if (largest := max(run.size for run in found.fitted)) < found.sizes[-1]:
+        span += f" up to {largest:,.0f}"
+    elif span:
+        span += " on"
+    return f"following a power law{span} with {law}"
 
 
 def _law(found: Scaling, loss: str, size: str) -> str:
@@ -232,9 +236,16 @@ def target_sentence(name: str, found: Scaling, *, loss: str, size: str) -> str:
     if (needed := found.needed) is None or not identified(found):
         return ""
     target = f"{needed.target:{loss_format(needed.target)}}"
+    if found.sizes[-1] in found.withheld and found.fall.last < found.floor:
+        return about(
+            name,
+            f"the {loss} with {counted(found.sizes[-1], size)} is already below the law's floor, "
+            f"so the law cannot say how much data brings it to {target}",
+        )
     if math.isinf(needed.size):
+        verb = "may" if needed.interval and math.isfinite(needed.interval[0]) else "will"
         floor = "which is below the law's floor"
-        return about(name, f"more data alone will not bring the {loss} to {target}, {floor}")
+        return about(name, f"more data alone {verb} not bring the {loss} to {target}, {floor}")
     amount = f"about {_rounded(needed.size)} {size}{_range(needed.interval)}"
     return about(name, f"bringing the {loss} to {target} needs {amount}")
 
@@ -262,6 +273,8 @@ def forecast_sentences(
     notes = [f"{subject} was fitted to {len(sizes)} sizes from {sizes[0]:,.0f} to {sizes[-1]:,.0f}"]
     if len(sizes) <= FEWEST:
         notes[0] += ", which are too few to test the law that it assumes"
+    else:
+        notes[0] += ", and averages several laws that leave out more and more of the small sizes"
     if forecast.seen < forecast.amount:
         notes.append(f"{subject} allows for a run seeing only {forecast.seen:,.0f} of them")
     if not test.is_current:

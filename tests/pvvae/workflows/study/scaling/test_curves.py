@@ -116,6 +116,15 @@ def test_an_added_size_tests_the_stored_forecast_and_is_not_fitted(named):
     assert any("meets the aim" in line for line in analysis.sentences)
 
 
+def test_a_law_is_not_claimed_for_an_added_size_that_lies_below_its_floor():
+    stored()
+    study = design((*FITTED, 827), forecast=(827,))
+    analysis = analyse(study, trained(study, lambda _, n: law(n) * (0.9 if n > 32 else 1)))
+    assert "with 827, following a power law up to 32 with" in analysis.opening[0]
+    text = " ".join(analysis.sentences)
+    assert "is already below the law's floor" in text and "will not bring" not in text
+
+
 def test_a_further_seed_renews_a_forecast_until_its_size_begins():
     before, more = stored(), design(seeds=(0, 1, 2, 3), forecast=(827,))
     assert store_forecasts(design(forecast=(827,)), trained(design())) == []
