@@ -31,8 +31,7 @@ BALL_ROWS = (BASELINE, *PARTS, PAPER, "Recoded control")
 PLUS, PLUS_BALLS = RESULTS / "vit-plus", RESULTS / "vit-plus-balls"
 """Two studies that share one table."""
 UNFINISHED = [
-    RESULTS / name
-    for name in ("data-size", "figure5b-balls", "table5-balls", "table6-balls", "table7-balls")
+    RESULTS / name for name in ("figure5b-balls", "table5-balls", "table6-balls", "table7-balls")
 ]
 """Designs that were fixed before their runs, some of which are still missing."""
 STUDIES = sorted(
@@ -43,7 +42,6 @@ PAGES = [ROOT / "docs/results.md", ROOT / "docs/transformer.md", *sorted(RESULTS
 SECTIONS = [text for page in PAGES for text in re.split(r"\n#+ ", page.read_text())]
 WARNINGS = {
     "backbones_muon": "its rows do not get equal compute",
-    "forecast": "The test of the forecast is inconclusive",
     "optimizers": "were added after the scores were known",
 }
 
@@ -370,3 +368,27 @@ def test_a_claims_verdict_has_the_figures_of_the_section_that_it_links_to(row):
         assert figure in changes(heads[anchor] if anchor else text)
         low, high = map(float, re.search(r"\[(.*), (.*)\]", figure).groups())
         assert (low <= 0 <= high) == (verdict == "no clear effect")
+
+
+def test_the_readmes_figures_are_those_of_the_results():
+    figures = changes((ROOT / "README.md").read_text().partition("## Compare your")[2])
+    known = changes("\n".join(SECTIONS))
+    assert {one for one in figures if "%" in one or "dB" in one} - known == set()
+
+
+def test_the_forecast_on_real_video_follows_from_the_stored_outcomes():
+    text, by_size = citing("data-size"), {}
+    for outcome in read_outcomes(RESULTS / "data-size"):
+        by_size.setdefault(outcome.data["videos"], []).append(outcome.values)
+    means = {
+        size: {name: np.mean([one[name] for one in seeds]) for name in seeds[0]}
+        for size, seeds in by_size.items()
+    }
+    for size, mean in means.items():
+        row = f"{size:.0f} | {mean['mse']:.5f} | {mean['psnr']:.2f} | {mean['prediction']:.5f}"
+        assert f"| {row} |" in text
+    stored = json.loads((RESULTS / "data-size/forecast-vae-mse-827-videos.json").read_text())
+    assert max(run["size"] for run in stored["fitted"]) == 32
+    for forecast in (stored["loss"]["value"], means[32]["mse"]):
+        error = f"{abs(forecast / means[827]['mse'] - 1):.1%}"
+        assert error in text and error in (ROOT / "README.md").read_text()

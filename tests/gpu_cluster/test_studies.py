@@ -1,4 +1,4 @@
-"""The README's studies on the simulated cluster, each in its smallest form."""
+"""The manual's studies on the simulated cluster, each in its smallest form."""
 
 import re
 import shlex
@@ -60,13 +60,13 @@ STUDIES = {
 """By study, its cells and the words that make it small."""
 
 
-def readme_commands():
-    lines = re.findall(r"^(pvvae study .*--slurm)", (ROOT / "README.md").read_text(), re.M)
+def manual_commands():
+    lines = re.findall(r"^(pvvae study .*--slurm)", (ROOT / "docs/studies.md").read_text(), re.M)
     return {re.search(r"(\w+)\.yaml", line)[1]: line for line in lines}
 
 
-def test_these_are_the_studies_of_the_readme():
-    assert readme_commands().keys() == STUDIES.keys()
+def test_these_are_the_studies_of_the_manual():
+    assert manual_commands().keys() == STUDIES.keys()
 
 
 @pytest.mark.parametrize("name", STUDIES)
@@ -74,7 +74,7 @@ def test_a_study_finishes(start, name):
     cluster, (cells, words) = start(Site(has_network=False)), STUDIES[name]
     write_waves(cluster.home / "DIR", count=48, side=32)
     (cluster.home / "smallest.yaml").write_text(NETWORKS)
-    line = readme_commands()[name].replace("size=small", "size=smallest.yaml")
+    line = manual_commands()[name].replace("size=small", "size=smallest.yaml")
     print(cluster.type(line, *SMALLEST, *words, "folder=study"))
     cluster.wait_for_all(times=40)
     outcomes = read_outcomes(cluster.home / "study")

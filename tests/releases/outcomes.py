@@ -1,4 +1,4 @@
-"""Outcomes of superseded studies, as the releases up to 0.5.0 stored them in docs/results."""
+"""Outcomes of superseded studies, as earlier releases stored them in docs/results."""
 
 import tarfile
 from pathlib import Path
@@ -12,6 +12,7 @@ TINY = (
 STUDIES = {
     **{name.replace("/", "-").replace("_", "-"): f"tiny/{name}.yaml" for name in TINY.split()},
     "box": "box.yaml",
+    "forecast": "tiny/forecast.yaml videos=data/droid_64",
     "latents": "latents.yaml",
     "prediction": "prediction.yaml videos=data/droid_128 size=tiny backbone=vit camera_motion=1",
     "real-video": "real_video.yaml",

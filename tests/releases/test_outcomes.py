@@ -22,6 +22,7 @@ FINDINGS = {
     "equal-decoders": "-1% [-20, 22]",
     "figure5a": "0.86 [-0.94, 1.00]",
     "figure5b": "32% [27, 37]",
+    "forecast": "0.02256 [0.01856, 0.02741]",
     "model-size": "53% [39, 67]",
     "pans": "10% [-11, 35]",
     "pans-decoders": "10% [-10, 34]",
