@@ -152,6 +152,11 @@ def _row(entry: str, plugins: list[str], notes: list[str]) -> tuple[str, Sets]:
             "attention: block_causal}`"
         )
     codec.load_plugins(data)
+    if "name" in section and section["name"] not in list(names := registry.names(BackboneConfig)):
+        raise ConfigError(
+            f"{path}: backbone.name: no network is called {quoted(section['name'])}; choose from "
+            f"{', '.join(names)}, or list the file that registers it under `plugins`"
+        )
     label = path.parent.name if path.stem == "backbone" and path.parent.name else path.stem
     files = config_files(path)
     stated = {key for file, own in files if not shipped_name(file) for key in own}
@@ -182,7 +187,7 @@ def _scaled_as(name: str) -> str | None:
     from arch.interface import BackboneConfig
 
     if name not in registry.names(BackboneConfig):
-        return None  # decoding names those that there are
+        return None
     bases = inspect.getmro(registry.lookup(BackboneConfig, name))
     return next((one for base in bases if (one := vars(base).get("name")) in NETWORKS), None)
 

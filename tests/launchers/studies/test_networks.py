@@ -169,12 +169,14 @@ def test_a_network_that_needs_its_weights_to_be_built_is_shown_with_a_warning(eq
         ("networks=[]", "the list is empty"),
         ("networks=[unet.py]", r"is a plugin; name a YAML file with `plugins: \[unet.py\]`"),
         ("networks=[nameless.yaml]", "nameless.yaml names no network"),
+        ("networks=[misspelt.yaml]", "misspelt.yaml: backbone.name: no network is called 'vti'"),
         ("networks=[vit] include=rae", "add rae to that list"),
         ("equal=memory", "must be one of flops, parameters, time, steps"),
         ("sweep=3", "must be true or false"),
     ],
 )
 def test_a_mistake_gets_one_line(words, line):
+    Path("misspelt.yaml").write_text("backbone: {name: vti}")
     Path("nameless.yaml").write_text("backbone: {attention: block_causal}")
     with pytest.raises(ConfigError, match=line):
         ask(*words.split())
