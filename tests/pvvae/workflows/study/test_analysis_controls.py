@@ -43,11 +43,12 @@ def test_step_0_is_a_row_and_an_arm_behind_it_is_named(of, tmp_path):
     analysis = analysed(tmp_path, of=of, untrained=250)
     grid = means_grid(analysis)
     headings = [entry.text.removesuffix(" ↓") for entry in grid.head.entries[1:]]
-    assert headings == ["gFVD", "gFVD of reconstructions"]
+    assert headings == ["gFVD"]
+    assert grid.remarks[-1] == "In every row, the gFVD of reconstructions is 50.0."
     assert [[entry.text for entry in line.entries] for line in grid.lines] == [
-        ["a", "300.0", "50.00"],
-        ["b", "300.0", "50.00"],
-        ["At step 0", "250 to 900", "–"],
+        ["a", "300.0"],
+        ["b", "300.0"],
+        ["At step 0", "250 to 900"],
     ]
     assert analysis.opening == [
         "This study cannot tell: the gFVD is not clearly better than at step 0 for b."
