@@ -87,7 +87,9 @@ def test_no_stored_curve_raises_an_alarm():
         curves = json.loads(path.read_text()).get("curves", {})
         for name in curves.keys() & {"psnr", "heldout"}:
             detector, count = CollapseDetector(), count + 1
-            assert not any(detector.judge(int(s), vae(x)).finding for s, x in curves[name]), path
+            is_mse = max(x for _, x in curves[name]) < 1  # as in Figure 5b
+            psnr = [(int(s), -10 * math.log10(x / 4) if is_mse else x) for s, x in curves[name]]
+            assert not any(detector.judge(step, vae(x)).finding for step, x in psnr), path
     assert count > 100
 
 

@@ -29,23 +29,30 @@ class NetworkFacts:
 
 def facts_of(network: Mapping[str, Any], *, key: str = "backbone") -> NetworkFacts | None:
     """The facts of a resolved section ``backbone`` or ``denoiser``; None if it cannot be built."""
-    facts = _facts(key, json.dumps(network, sort_keys=True))
+    facts = _facts(key, network)
     return None if isinstance(facts, str) else facts
 
 
-@functools.cache
-def _facts(key: str, network: str) -> NetworkFacts | str:
+def _facts(key: str, network: Mapping[str, Any]) -> NetworkFacts | str:
     """The facts, or the error that building the network without weights raised."""
-    import torch
-
+    from arch import registry
     from arch.interface import BackboneConfig, DenoiserConfig
 
     family: Any = DenoiserConfig if key == "denoiser" else BackboneConfig
     try:
-        with torch.device("meta"), torch.random.fork_rng(devices=[]):
-            built = codec.decode(family, json.loads(network), key).build()
+        kind: Any = registry.lookup(family, str(network.get("name")))
+        return _built(key, family, json.dumps(network, sort_keys=True), kind)
     except Exception as error:  # a network that cannot be built without memory may still train
         return next(iter(str(error).splitlines()), type(error).__name__).rstrip(".")
+
+
+@functools.cache
+def _built(key: str, family: Any, network: str, kind: Any) -> NetworkFacts:
+    """The config class ``kind`` is part of the cache's key, since a plugin may be loaded anew."""
+    import torch
+
+    with torch.device("meta"), torch.random.fork_rng(devices=[]):
+        built = codec.decode(family, json.loads(network), key).build()
     parameters = int(sum(parameter.numel() for parameter in built.parameters()))
     if key == "denoiser":
         return NetworkFacts(parameters=parameters)
@@ -81,7 +88,7 @@ def uncounted_networks(study: Study, cells: Sequence[Trial]) -> list[str]:
     """A warning for each row whose network has no facts, and so escapes the other two checks."""
     runs = {arm_name(cell.arm): vae_run(study, cell) for cell in cells}
     found = {
-        name: _facts("backbone", json.dumps(run.plain["backbone"], sort_keys=True))
+        name: _facts("backbone", run.plain["backbone"])
         for name, run in runs.items()
         if run is not None
     }
