@@ -30,9 +30,7 @@ PARTS = ("Differences only", "Dropped but not predicted")
 BALL_ROWS = (BASELINE, *PARTS, PAPER, "Recoded control")
 PLUS, PLUS_BALLS = RESULTS / "vit-plus", RESULTS / "vit-plus-balls"
 """Two studies that share one table."""
-UNFINISHED = [
-    RESULTS / name for name in ("figure5b-balls", "table5-balls", "table6-balls", "table7-balls")
-]
+UNFINISHED = [RESULTS / name for name in ("figure5b-balls", *(f"table{n}-balls" for n in "4567"))]
 """Designs that were fixed before their runs, some of which are still missing."""
 STUDIES = sorted(
     {path.parent for path in RESULTS.glob("*/outcomes")}
