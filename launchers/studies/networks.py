@@ -2,6 +2,7 @@
 
 import functools
 import inspect
+import re
 from collections.abc import Mapping
 from dataclasses import replace
 from pathlib import Path
@@ -157,8 +158,7 @@ def _row(entry: str, plugins: list[str], notes: list[str]) -> tuple[str, Sets]:
             f"{path}: backbone.name: no network is called {quoted(section['name'])}; choose from "
             f"{', '.join(names)}, or list the file that registers it under `plugins`"
         )
-    label = path.parent.name if path.stem == "backbone" and path.parent.name else path.stem
-    files = config_files(path)
+    label, files = _label(path), config_files(path)
     stated = {key for file, own in files if not shipped_name(file) for key in own}
     if unused := sorted(map(str, stated - {"backbone", "plugins"})):
         notes.append(f"networks: only the network of {path} is used, and not {', '.join(unused)}")
@@ -171,6 +171,27 @@ def _row(entry: str, plugins: list[str], notes: list[str]) -> tuple[str, Sets]:
     changed.pop("name", None)
     renamed = {} if section["name"] == base else {NAME: section["name"]}
     return label, {NETWORK: base, **renamed, **_by_key(changed)}
+
+
+def _label(path: Path) -> str:
+    """The name of the row of a network's file."""
+    return path.parent.name if path.stem == "backbone" and path.parent.name else path.stem
+
+
+def mistake_in_network_file(study: DeclaredStudy, error: ConfigError) -> str | None:
+    """The error's line under the name of a network's file, if that file sets the refused key.
+
+    A row's keys are checked as a part of a stage's config, which would otherwise take the blame.
+    """
+    if not equal_of(study):
+        return None
+    for entry in study.variables["networks"]:
+        path = find_config(Path(entry).expanduser())
+        if path.is_file() and str(error).startswith(f"row {_label(path)!r}, "):
+            found = re.search(r": backbone(?:\.|: )((\w+).*)", str(error))
+            if found and found[2] in codec.read_yaml(path)["backbone"]:
+                return f"{path}: backbone.{found[1]}"
+    return None
 
 
 def _by_key(section: Mapping[str, Any]) -> Sets:

@@ -12,7 +12,7 @@ from launchers.jobs.command import Command, ConsoleCommand, StageCommand, typed
 from launchers.pipelines.annotations import skipping_unreadable, take_skip_unreadable
 from launchers.recipe import Recipe
 from launchers.studies.equal_costs import EqualCosts, with_timing_stages
-from launchers.studies.networks import equal_of
+from launchers.studies.networks import equal_of, mistake_in_network_file
 from launchers.studies.origins import StatedSets, runs_kept
 from launchers.studies.resolver import (
     ADAMW,
@@ -375,7 +375,7 @@ def _read(
         _check_readings(study, whole)
         _check_plugin_measures(study, whole)
     except ConfigError as error:
-        raise ConfigError(f"{path}: {error}") from None
+        raise ConfigError(mistake_in_network_file(study, error) or f"{path}: {error}") from None
     caveats = _uncounted_optimizer(study, whole, counted=sets_of.count_optimizer)
     caveats += uncounted_networks(study, whole.cells)
     caveats += unequal_compression(study, whole.cells)

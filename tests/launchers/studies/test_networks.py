@@ -182,6 +182,28 @@ def test_a_mistake_gets_one_line(words, line):
         ask(*words.split())
 
 
+@pytest.mark.parametrize("equal", ["flops", "steps", "parameters", "time"])
+@pytest.mark.parametrize(
+    ("keys", "line"),
+    [
+        ("atention: full", "backbone.atention: .* did you mean 'attention'"),
+        ("heads: 7", r"backbone.heads: must divide width \(160\)"),
+        ("width: wide", "backbone.width: "),
+    ],
+)
+def test_a_wrong_key_is_blamed_on_the_networks_file(keys, line, equal, uncounted):
+    Path("wrong.yaml").write_text(f"backbone: {{name: vit, {keys}}}")
+    with pytest.raises(ConfigError, match=f"^wrong.yaml: {line}"):
+        ask("networks=[wrong.yaml, vit]", f"equal={equal}")
+
+
+def test_a_wrong_key_of_the_command_is_not_blamed_on_the_networks_file(uncounted):
+    Path("right.yaml").write_text("backbone: {name: vit, attention: block_causal}")
+    with pytest.raises(ConfigError, match="heads: must divide") as refused:
+        ask("networks=[right.yaml, vit]", "backbone.heads=7")
+    assert "right.yaml" not in str(refused.value)
+
+
 # --- Real runs
 
 SHORT = (
