@@ -56,8 +56,8 @@ def counted(count: float, noun: str) -> str:
 
 
 def named(name: str) -> str:
-    """The name of a row within a sentence: in quotation marks if it has several words."""
-    return f"“{name}”" if re.search(r"[,\s]", name) else name
+    """The name of a row within a sentence: in quotation marks if it could be read as prose."""
+    return f"“{name}”" if re.search(r"[,\s]|^(all|none|\d.*)$", name) else name
 
 
 def capitalised(text: str) -> str:

@@ -208,13 +208,14 @@ def legend(axes: Any, series: Sequence[tuple[str, Look]]) -> None:
     figure.legend(handles, names, loc="outside upper center", ncols=columns, columnspacing=1.0)
 
 
-def value_axis(axes: Any, values: Sequence[float], *, log: bool = False) -> None:
+def value_axis(axes: Any, values: Sequence[float], *, log: bool | None = None) -> None:
     """Fit the vertical axis to the range of ``values``, so that wide bands do not squeeze them.
 
-    It is logarithmic if they span more than a factor of four, or with ``log`` if they are positive.
+    By default it is logarithmic if they span more than a factor of four. With ``log`` it is so
+    whenever they are positive, and with ``log=False`` never.
     """
     low, high = min(values), max(values)
-    is_wide = 0 < 4 * low < high
+    is_wide = log is not False and 0 < 4 * low < high
     if is_wide or (log and low > 0):
         axes.set_yscale("log")
         margin = max(high / low, 1.01) ** 0.08

@@ -9,6 +9,7 @@ import numpy as np
 from pvvae.workflows.study.analysis import Analysis
 from pvvae.workflows.study.answers.cost_comparison import COSTS, cost_of, pareto_front
 from pvvae.workflows.study.cells import Condition, without_repeated_curves
+from pvvae.workflows.study.outcomes import arm_name
 from pvvae.workflows.study.pages.drawing import (
     GREY,
     Plot,
@@ -127,8 +128,10 @@ def relation_plots(analysis: Analysis) -> list[Plot]:
         for cell, across, up in related.runs:
             axes.plot([across], [up], **looks[cell])
         linear_axis(axes)
-        value_axis(axes, [up for _, _, up in related.runs])
-        legend(axes, list(looks.items())[:MOST_ARMS])
+        value_axis(axes, [up for _, _, up in related.runs], log=False)  # the fit stays straight
+        varied = [factor for factor, values in study.factors.items() if len(values) > 1]
+        names = (arm_name({f: cell.arm[f] for f in varied} or cell.arm) for cell in analysis.cells)
+        legend(axes, list(zip(names, looks.values(), strict=True))[:MOST_ARMS])
         marks = "dot: a run; line: fit; band: 95% interval"
         return [finished(axes, "relation", title=f"{y} against {x}", marks=marks)]
 

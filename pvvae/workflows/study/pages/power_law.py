@@ -94,7 +94,7 @@ def _over_sizes(analysis: Analysis, measure: Measure) -> Plot | None:
             )
         places = [size for rows in curves.values() for size, _ in rows]
         size_axis(axes, places + [forecast.seen for forecast in forecasts])
-        value_axis(axes, values, log=bool(laws))
+        value_axis(axes, values, log=True if laws else None)
         series = _named(looks)
         if forecasts:
             series = series or [("Measured", look | {"linestyle": ""}) for look in looks.values()]

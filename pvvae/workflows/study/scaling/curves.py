@@ -140,29 +140,41 @@ def _has_unlearned_run(cell: Condition, measure: Measure) -> bool:
 
 
 def gain_sentence(gain: Gain, measure: Measure, *, size: str) -> str:
-    """Whether the gain grows, with its trend and its values at both ends."""
-    verdict = {True: "grows", False: "shrinks", None: "does not clearly change"}[gain.grows]
-    opening = f"The gain of {named(gain.curve)} over {named(gain.against)} {verdict} with the data"
-    if gain.trend.interval is None:
-        both = f"{named(gain.curve)} over {named(gain.against)}"
-        opening = f"One seed cannot say whether the gain of {both} grows with the data"
+    """Whether the gain grows, with its trend and its values at both ends.
+
+    A curve that is worse at both ends has a disadvantage, and not a gain. The sentence that leaves
+    out sizes follows the one that has them all, and so gives only the trend.
+    """
+    ends, sign = (gain.effects[0], gain.effects[-1]), 1 if measure.higher_is_better else -1
+    is_behind = all(sign * one.change < 0 for one in ends)
+    noun, word = ("disadvantage", "against") if is_behind else ("gain", "over")
+    verdict = "does not clearly change"
+    if gain.grows is not None:
+        verdict = "grows" if gain.grows != is_behind else "shrinks"
+    kind = "ratio" if gain.trend.relative else "difference"
+    trend = (
+        f"the {kind} changes by {change_words(gain.trend, measure.unit)} with each tenfold increase"
+    )
     if gain.left_out:
         sizes = listed([counted(one, size) for one in gain.left_out])
-        opening = (
-            f"Without the rows of {sizes}, where a run is no better than at step 0, "
-            f"{opening[0].lower()}{opening[1:]}"
+        said = f"the {noun} {verdict}, and " if gain.trend.interval else ""
+        return (
+            f"Without the rows of {sizes}, where a run is no better than at step 0, {said}{trend}."
         )
+    subject = f"{noun} of {named(gain.curve)} {word} {named(gain.against)}"
+    opening = f"The {subject} {verdict} with the data"
+    if gain.trend.interval is None:
+        opening = f"One seed cannot say whether the {subject} grows with the data"
     first, last = (
         f"{change_words(replace(one, change=abs(one.change), interval=None), measure.unit)} "
         f"{'higher' if one.change > 0 else 'lower'}"
         if one.change
         else "the same"
-        for one in (gain.effects[0], gain.effects[-1])
+        for one in ends
     )
     return (
         f"{opening}: its {measure.label} is {first} with {counted(gain.sizes[0], size)} and {last} "
-        f"with {gain.sizes[-1]:,.0f}, and the {'ratio' if gain.trend.relative else 'difference'} "
-        f"changes by {change_words(gain.trend, measure.unit)} with each tenfold increase."
+        f"with {gain.sizes[-1]:,.0f}, and {trend}."
     )
 
 
@@ -183,7 +195,9 @@ def _gains(study: Study, cells: Sequence[Condition], curves: Sequence[str]) -> l
     measures = dict.fromkeys((study.drawn, *study.scores))
     gains = [gain for one in measures if (gain := gain_over_sizes(study, cells, one, *pair))]
     learned = gain_over_sizes(study, cells, study.drawn, *pair, only_learned=True)
-    return [gains[0], *([learned] if learned and learned.left_out else []), *gains[1:]]
+    # A baseline, such as the PCA, is the same on both curves.
+    others = [gain for gain in gains[1:] if any(any(one.changes) for one in gain.effects)]
+    return [gains[0], *([learned] if learned and learned.left_out else []), *others]
 
 
 # --- The whole answer

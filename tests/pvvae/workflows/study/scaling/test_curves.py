@@ -184,11 +184,28 @@ def test_the_page_says_whether_the_gain_grows_with_the_data(per_tenfold, level, 
 
 
 def test_the_gain_is_that_of_the_curve_that_a_claim_tests():
-    study, outcomes = two_curves(1.1)
+    study, outcomes = two_curves(1.1, level=0.9)
     claim = replace(CLAIM, arm={"model": "B"}, against={"model": "A"}, over="videos")
     assert analyse(study, outcomes).opening[0].startswith("The gain of A over B grows")
     first = analyse(replace(study, claims=(claim,)), outcomes).opening[0]
     assert first.startswith("The gain of B over A shrinks")
+
+
+@pytest.mark.parametrize(("per_tenfold", "words"), [(0.9, "shrinks"), (1.1, "grows")])
+def test_a_curve_that_is_worse_at_both_ends_has_no_gain(per_tenfold, words):
+    study, outcomes = two_curves(per_tenfold, level=2.0)
+    claim = replace(CLAIM, arm={"model": "B"}, against={"model": "A"}, over="videos")
+    first = analyse(replace(study, claims=(claim,)), outcomes).opening[0]
+    assert first.startswith(f"The disadvantage of B against A {words} with the data")
+
+
+def test_a_baseline_that_both_curves_share_gets_no_sentence():
+    study, outcomes = two_curves(0.9)
+    shared = replace(study.measures["gfvd"], value="pca_fvd", label="FVD of the PCA")
+    for one in outcomes:
+        one.values["pca"] = 3.0 + one.seed
+    analysis = analyse(replace(study, measures=study.measures | {"pca": shared}), outcomes)
+    assert [gain.measure for gain in analysis.laws.gains] == ["gfvd"]
 
 
 def test_the_gain_is_also_given_without_the_sizes_at_which_a_run_learned_nothing():
