@@ -12,6 +12,7 @@ from scipy import stats
 from launchers import cli
 from launchers.studies.request import read
 from launchers.studies.resolver import CellSets
+from pvvae.workflows.study.analysis import analyse
 from pvvae.workflows.study.outcomes import read_outcomes
 from pvvae.workflows.study.runs.gathering import stale_cells, stored_cells
 from tests.support.processes import ROOT
@@ -30,11 +31,13 @@ PARTS = ("Differences only", "Dropped but not predicted")
 BALL_ROWS = (BASELINE, *PARTS, PAPER, "Recoded control")
 PLUS, PLUS_BALLS = RESULTS / "vit-plus", RESULTS / "vit-plus-balls"
 """Two studies that share one table."""
-UNFINISHED = [RESULTS / name for name in ("figure5b-balls", *(f"table{n}-balls" for n in "4567"))]
+FIGURE5 = RESULTS / "figure5b-balls"
+"""A study whose outcomes have several reports."""
+UNFINISHED = [RESULTS / f"table{number}-balls" for number in "4567"]
 """Designs that were fixed before their runs, some of which are still missing."""
 STUDIES = sorted(
     {path.parent for path in RESULTS.glob("*/outcomes")}
-    - {RECIPE, PREDICTION, DECODERS, PLUS, PLUS_BALLS, *UNFINISHED}
+    - {RECIPE, PREDICTION, DECODERS, PLUS, PLUS_BALLS, FIGURE5, *UNFINISHED}
 )
 PAGES = [ROOT / "docs/results.md", ROOT / "docs/transformer.md", *sorted(RESULTS.glob("*.md"))]
 SECTIONS = [text for page in PAGES for text in re.split(r"\n#+ ", page.read_text())]
@@ -390,3 +393,33 @@ def test_the_forecast_on_real_video_follows_from_the_stored_outcomes():
     for forecast in (stored["loss"]["value"], means[32]["mse"]):
         error = f"{abs(forecast / means[827]['mse'] - 1):.1%}"
         assert error in text and error in (ROOT / "README.md").read_text()
+
+
+def test_the_changes_of_figure_5_are_those_of_its_reports():
+    without_lost = ("subsets=[128, 512, 2048, all]", "claims=[]")
+    reported = set()
+    for name, *words in (["study"], ["figure5a"], ["figure5a", *without_lost], ["figure5cd"]):
+        asked = read(FIGURE5 / f"{name}.yaml", words, seeds=None, only=None)
+        assert len(stored_cells(asked.study, asked.whole.cells)) == len(asked.whole.cells)
+        reported |= changes(" ".join(analyse(asked.study, read_outcomes(FIGURE5)).sentences))
+    quoted = changes(citing(FIGURE5.name))
+    assert len(quoted) == 8 and quoted <= reported
+
+
+def test_the_tables_of_figure_5_have_the_stored_means():
+    text, outcomes = citing(FIGURE5.name), read_outcomes(FIGURE5)
+
+    def seeds(measure, objective, clips):
+        own = (one for one in outcomes if one.arm["objective"] == objective)
+        return np.array([one.values[measure] for one in own if one.data["videos"] == clips])
+
+    both = ("Reconstruction", "Prediction")
+    for clips in (32, 128, 512, 2048, 32768):
+        cells = [f"{seeds('path', one, clips).mean():.2f}" for one in both]
+        cells += [f"{seeds('psnr', one, clips).mean():.1f}" for one in both]
+        cells.append(f"{seeds('position', 'Prediction', clips).mean():.1f}")
+        assert f"| {clips:,} | {' | '.join(cells)} |" in text
+    for objective in both:
+        means = (seeds(f"ltd{end}", objective, 32768).mean() for end in ("", "_2", "_3", "_4"))
+        assert f"| {objective} | {' | '.join(f'{mean:.2f}' for mean in means)} |" in text
+    assert all(seeds("ltd_4", "Prediction", 32768) < seeds("ltd_3", "Prediction", 32768))

@@ -17,6 +17,8 @@ factors:
   objective:
     Prediction: {vae: {objective.max_drop_ratio: 1.0}}   # the paper's ratio
 measures:
+  predicted: {stage: rebuilt, value: predicted_mse}
+  position: {stage: rebuilt, value: position_error}
   pca: {stage: rebuilt, value: pca_psnr, better: higher}
   frozen_position: {stage: rebuilt, value: frozen_position_error, label: position error of a frozen frame}
   # Figures 5c and 5d: the distance between adjacent latent frames, and its growth with the interval.
