@@ -327,7 +327,7 @@ def weak_row_warnings(analysis: Analysis) -> list[str]:
 def _without_motion(analysis: Analysis, names: Mapping[str, str]) -> list[str]:
     if (name := names.get("predicted_motion_explained")) is None:
         return []
-    study, warnings = analysis.study, []
+    study, weak = analysis.study, {}
     for cell in analysis.cells:
         if not _is_meant_to_predict(study, cell.arm, study.measures[name].stage):
             continue
@@ -335,13 +335,18 @@ def _without_motion(analysis: Analysis, names: Mapping[str, str]) -> list[str]:
         lost = cell.values(names.get("psnr_lost", "")).values()
         is_control = bool(lost) and not any(lost)
         if motion and fmean(motion) < LEAST_MOTION and not is_control:
-            warnings.append(
-                f"Warning: the VAE of {cell.name} hardly predicts motion: its own prediction "
-                + plain_minus(f"explains {fmean(motion):z.2f}")
-                + ", where a frozen frame has 0. A lower prediction error may come from blurring, "
-                "so the row says little about prediction."
-            )
-    return warnings
+            weak[named(cell.name)] = fmean(motion)
+    if not weak:
+        return []
+    most = plain_minus(f"{max(weak.values()):z.2f}")
+    if len(weak) == 1:
+        said = f"VAE of {listed(list(weak))} hardly predicts motion: its own prediction explains"
+    else:
+        said = f"VAEs of {listed(list(weak))} hardly predict motion: they explain at most"
+    return [
+        f"Warning: the {said} {most}, where a frozen frame has 0. A lower prediction error may "
+        "come from blurring, so such a row says little about prediction."
+    ]
 
 
 def _is_meant_to_predict(study: Study, arm: Arm, stage: str) -> bool:

@@ -159,7 +159,7 @@ def test_only_a_row_that_should_predict_is_warned_of_for_predicting_no_motion():
     study = ask("size=mini").study
     found = [Outcome(arm=arm, seed=0, values={"prediction": 0.0}) for arm in study.arms]
     (warning,) = weak_row_warnings(analyse(study, found))
-    assert "the VAE of Paper's objective hardly predicts motion" in warning
+    assert "the VAE of “Paper's objective” hardly predicts motion" in warning
 
 
 def test_outcomes_stay_finished_where_the_videos_are_prepared_anew(tmp_path, monkeypatch):

@@ -38,6 +38,8 @@ def is_unlearned(cell: Condition, measure: Measure) -> bool:
 
 
 CANNOT_TELL = "This study cannot tell"
+TRIVIAL = ("pca_", "frozen_", "repeated_")
+"""The prefixes of the scores of trivial baselines, which no training improves."""
 BUILT_IN = 0.5
 """Share of a curve's fall, in logarithms, above which its step 0 is taken to explain it. Ours."""
 
@@ -75,7 +77,9 @@ def deciding_measures(study: Study) -> list[Measure]:
     if study.answer.kind == "scaling":
         return []
     names = [study.answer.y] if study.answer.y else [claim.measure for claim in study.claims]
-    return [measure for measure in study.columns if measure.name in names or not names]
+    if not names:
+        return [measure for measure in study.columns if not measure.value.startswith(TRIVIAL)]
+    return [measure for measure in study.columns if measure.name in names]
 
 
 def judged_cells(study: Study, cells: Sequence[Condition]) -> list[Condition]:
