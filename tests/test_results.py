@@ -12,7 +12,7 @@ from scipy import stats
 from launchers import cli
 from launchers.studies.request import read
 from launchers.studies.resolver import CellSets
-from pvvae.workflows.study.analysis import analyse
+from pvvae.workflows.study.analysis import analyse, weak_row_warnings
 from pvvae.workflows.study.outcomes import read_outcomes
 from pvvae.workflows.study.runs.gathering import stale_cells, stored_cells
 from tests.support.processes import ROOT
@@ -33,11 +33,15 @@ PLUS, PLUS_BALLS = RESULTS / "vit-plus", RESULTS / "vit-plus-balls"
 """Two studies that share one table."""
 FIGURE5 = RESULTS / "figure5b-balls"
 """A study whose outcomes have several reports."""
-UNFINISHED = [RESULTS / f"table{number}-balls" for number in "4567"]
+TABLES = [RESULTS / f"table{number}-balls" for number in "456"]
+"""Three studies that share one section."""
+LAYOUT = RESULTS / "cnn-layout"
+"""A search with one seed and no claims."""
+UNFINISHED = [RESULTS / "table7-balls", RESULTS / "table7-droid"]
 """Designs that were fixed before their runs, some of which are still missing."""
 STUDIES = sorted(
     {path.parent for path in RESULTS.glob("*/outcomes")}
-    - {RECIPE, PREDICTION, DECODERS, PLUS, PLUS_BALLS, FIGURE5, *UNFINISHED}
+    - {RECIPE, PREDICTION, DECODERS, PLUS, PLUS_BALLS, FIGURE5, *TABLES, LAYOUT, *UNFINISHED}
 )
 PAGES = [ROOT / "docs/results.md", ROOT / "docs/transformer.md", *sorted(RESULTS.glob("*.md"))]
 SECTIONS = [text for page in PAGES for text in re.split(r"\n#+ ", page.read_text())]
@@ -423,3 +427,38 @@ def test_the_tables_of_figure_5_have_the_stored_means():
         means = (seeds(f"ltd{end}", objective, 32768).mean() for end in ("", "_2", "_3", "_4"))
         assert f"| {objective} | {' | '.join(f'{mean:.2f}' for mean in means)} |" in text
     assert all(seeds("ltd_4", "Prediction", 32768) < seeds("ltd_3", "Prediction", 32768))
+
+
+def finished(study):
+    asked = read(study / "study.yaml", [], seeds=None, only=None)
+    assert len(stored_cells(asked.study, asked.whole.cells)) == len(asked.whole.cells)
+    return analyse(asked.study, read_outcomes(study))
+
+
+def test_the_figures_of_tables_4_to_6_follow_from_the_stored_outcomes():
+    text = citing("table5-balls")
+    reported = changes(" ".join(line for one in TABLES for line in finished(one).sentences))
+    assert len(changes(text)) == 5 and changes(text) <= reported
+    rows = {f"{ratio} | Learnable": (TABLES[1], ratio) for ratio in ("50%", "75%", "100%")}
+    for row, (study, name) in (rows | {"100% | Gaussian": (TABLES[2], "Gaussian")}).items():
+        seeds = [one.values for one in read_outcomes(study) if name in one.arm.values()]
+        means = [np.mean([one[key] for one in seeds]) for key in ("path", "position", "psnr")]
+        assert "| {} | {:.2f} | {:.1f} | {:.1f} |".format(row, *means) in text
+
+
+def test_the_table_of_layouts_has_the_stored_figures():
+    text, outcomes = citing(LAYOUT.name), read_outcomes(LAYOUT)
+    rows = re.findall(r"^\| (.+?) \| .+ \| ([\d,]+) \| ([\d.]+) \|$", text, re.M)
+    assert set(rows) == {
+        (one.arm["layout"], f"{one.data['steps']:,.0f}", f"{one.values['psnr']:.2f}")
+        for one in outcomes
+    }
+    best = max((one.values for one in outcomes), key=lambda values: values["psnr"])
+    assert f"by {best['psnr'] - best['pca']:.1f} dB" in text and f"{best['pca']:.2f} dB" in text
+
+
+def test_a_search_without_claims_opens_with_its_best_row_and_warns_once():
+    analysis = finished(LAYOUT)
+    assert analysis.opening[0].startswith("The best mean held-out PSNR is 23.35 dB")
+    (warning,) = weak_row_warnings(analysis)
+    assert "“Steep decoder”" in warning and "Full length" not in warning
