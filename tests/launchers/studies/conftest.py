@@ -7,6 +7,7 @@ from typing import Any
 import pytest
 import yaml
 
+from arch import registry
 from launchers.studies.request import StudyRequest, read
 
 
@@ -58,3 +59,9 @@ def ask(plain: dict[str, Any], path: Path) -> Callable[..., StudyRequest]:
         return read(path, overrides, seeds=seeds, only=only)
 
     return give
+
+
+@pytest.fixture(autouse=True, scope="package")
+def _toy_backbone():
+    """A plugin is imported only once, so that must not happen within a temporary registry."""
+    registry.load_plugin(Path(__file__).parents[1] / "toy.py")
