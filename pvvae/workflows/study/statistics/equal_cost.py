@@ -22,6 +22,8 @@ CostCurves = Mapping[str, Mapping[int, CostCurve]]
 HOURS = ("GPU-hours", "process-hours")
 """Costs that the measured run's log gives at every validation. Processes on a CPU share its cores,
 so their hours have another name."""
+SAME_COST = 1.01
+"""Final costs within this factor count as equal, since a budget is spent in whole steps."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -65,7 +67,10 @@ def cost_of_reaching(curve: CostCurve, value: float, *, higher_is_better: bool) 
 
 
 def at_equal_cost(curves: CostCurves, cost: str) -> Equal:
-    """Interpolate every curve at the largest cost that all of them reached."""
+    """Interpolate every curve at the largest cost that all of them reached.
+
+    Curves that have no cost in common are compared at their ends, if those nearly coincide.
+    """
     ranges = {
         name: (min(c[0][0] for c in seeds.values()), max(c[-1][0] for c in seeds.values()))
         for name, seeds in curves.items()
@@ -74,7 +79,10 @@ def at_equal_cost(curves: CostCurves, cost: str) -> Equal:
     low = max(curve[0][0] for curve in every)
     high = min(curve[-1][0] for curve in every)
     if low > high:
-        return Equal(cost=cost, at=None, values={}, ranges=ranges)
+        if max(curve[-1][0] for curve in every) > SAME_COST * high:
+            return Equal(cost=cost, at=None, values={}, ranges=ranges)
+        ends = {name: {s: c[-1][1] for s, c in seeds.items()} for name, seeds in curves.items()}
+        return Equal(cost=cost, at=high, values=ends, ranges=ranges)
     values = {
         name: {s: v for s, curve in seeds.items() if (v := value_at(curve, high)) is not None}
         for name, seeds in curves.items()

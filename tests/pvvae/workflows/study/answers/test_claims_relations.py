@@ -6,15 +6,16 @@ from collections.abc import Callable
 import pytest
 
 from launchers.studies.request import read
-from pvvae.workflows.study.analysis import analyse
+from pvvae.workflows.study.analysis import Analysis, analyse
 from pvvae.workflows.study.answers.claims import Related, is_seen
 from pvvae.workflows.study.outcomes import Outcome
+from pvvae.workflows.study.pages import plots
 from tests.support.tiny import CONFIGS
 
 RATIOS = ("0%", "25%", "50%", "75%", "100%")
 
 
-def related(quality: Callable[[int, int], float], *, arms: int = 5) -> Related:
+def analysed(quality: Callable[[int, int], float], *, arms: int = 5) -> Analysis:
     """Answer the shipped study, with ``quality`` of arm and seed as gFVD."""
     study = read(CONFIGS / "studies/figure5a.yaml", (), seeds=None, only=None).study
     outcomes = [
@@ -30,7 +31,11 @@ def related(quality: Callable[[int, int], float], *, arms: int = 5) -> Related:
         for number, ratio in enumerate(RATIOS[:arms])
         for seed in (0, 1)
     ]
-    analysis = analyse(study, outcomes)
+    return analyse(study, outcomes)
+
+
+def related(quality: Callable[[int, int], float], *, arms: int = 5) -> Related:
+    analysis = analysed(quality, arms=arms)
     assert analysis.related is not None
     assert analysis.related.sentence == analysis.sentences[0]
     return analysis.related
@@ -70,3 +75,9 @@ def test_a_run_that_ended_in_no_number_is_left_out_and_named() -> None:
     answer = related(quality)
     assert answer.found is not None and answer.found.runs == 9
     assert "50%, seed 1" in answer.sentence
+
+
+def test_the_fitted_line_is_drawn_straight_over_a_wide_range(monkeypatch) -> None:
+    monkeypatch.setattr(plots, "finished", lambda axes, *_, **__: axes)
+    (axes,) = plots.relation_plots(analysed(lambda arm, seed: 10.0 + 100 * arm + seed))
+    assert (axes.get_xscale(), axes.get_yscale()) == ("linear", "linear")

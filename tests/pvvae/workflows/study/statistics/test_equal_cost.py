@@ -62,6 +62,11 @@ def test_arms_without_a_common_cost_are_not_compared() -> None:
     assert equal.ranges == {"a": (1.0, 1.0), "b": (2.0, 2.0)}
 
 
+def test_runs_whose_budgets_differ_by_rounding_are_compared_at_their_ends() -> None:
+    equal = at_equal_cost({"a": {0: [(0.180, 3.0)]}, "b": {0: [(0.181, 4.0)]}}, "flops")
+    assert (equal.at, equal.values) == (0.180, {"a": {0: 3.0}, "b": {0: 4.0}})
+
+
 def test_ranges_are_of_all_seeds_though_no_cost_is_common_to_them() -> None:
     seeds = {0: [(10.8, 3.0)], 1: [(11.7, 3.0)]}
     equal = at_equal_cost({"a": seeds, "b": {0: [(11.0, 3.0)]}}, "seconds")
