@@ -151,6 +151,7 @@ def _of(bucket: Mapping[str, Any]) -> Resolution:
 # --- Length and frame rate
 
 RATES = ("fps", "frame_stride")
+UNSET_RATES = {"fps": None, "frame_stride": 1}
 EARLIER_RELEASES = ("0.1.", "0.2.", "0.3.", "0.4.")
 """The versions in which ``fps=`` and its like reached only stages with exactly that key."""
 
@@ -177,11 +178,15 @@ class Reading:
 def shared_values(*layers: Mapping[str, Any]) -> dict[str, Any]:
     """``frames``, ``fps`` and ``frame_stride``, from keys for all stages; later layers win.
 
+    A layer that gives the frame rate in one way cancels an earlier one that gave it in the other.
+
     Raises:
         ConfigError: if one layer gives a rate twice.
     """
     found: dict[str, Any] = {}
     for keys in layers:
+        if any(name in keys or f"data.{name}" in keys for name in RATES):
+            found |= {name: UNSET_RATES[name] for name in RATES if name in found}
         for name in RATES:
             values = [keys[key] for key in (name, f"data.{name}") if key in keys]
             if values and values[0] != values[-1]:

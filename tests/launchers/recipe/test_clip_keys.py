@@ -68,6 +68,20 @@ def test_keys_that_contradict_a_rate_are_refused(other):
         paper("fps=10", other)
 
 
+@pytest.mark.parametrize(
+    ("sizes_rate", "word", "expected"),
+    [("frame_stride: 2", "fps=10", (10, 1)), ("fps: 10", "frame_stride=2", (None, 2))],
+)
+def test_a_rate_on_the_command_line_replaces_a_sizes_rate_of_the_other_kind(
+    sizes_rate, word, expected
+):
+    size = f"extends: {SHIPPED_CONFIGS}/sizes/tiny.yaml\nset: {{{sizes_rate}}}"
+    Path("slow.yaml").write_text(size)
+    configs = configs_of(paper("size=slow.yaml", word))
+    readers = [configs["predictive"].data, configs["extract_latents"]]
+    assert [(one.fps, one.frame_stride) for one in readers] == [expected] * 2
+
+
 def test_samples_are_evaluated_at_the_size_of_their_latents():
     config = configs_of(paper("latents.height=128", "generate.num=8"))["evaluate_generation"]
     assert (config.height, config.width, config.num) == (128, 256, 8)
