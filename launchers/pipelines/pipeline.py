@@ -40,7 +40,7 @@ from launchers.pipelines.states import clear_outdated, lacking, with_states
 from launchers.recipe import Recipe, Stage, apply_recipe, ends, recipe_name, with_keys
 from launchers.recipe.keys import ALL_KEYS, Rule, resolve
 from launchers.recipe.overfit import JUDGE, for_optimizer, overfit_recipe
-from launchers.recipe.recipe import RecipeRequest
+from launchers.recipe.recipe import RecipeRequest, is_variable
 from launchers.recipe.sizes import MOST_GPUS, Size, read_size
 from launchers.slurm.queue import last_line
 from pvvae import config as codec
@@ -248,7 +248,7 @@ class PipelineFile:
     """Fallback pipeline if the bundled weights are missing; null if this one needs none."""
     variables: dict[str, str | None] = field(default_factory=dict)
     """Defaults for the words ``{name}`` in the commands, which ``name=value`` on the command line
-    replaces; a null one must be given."""
+    replaces; a null one must be given. With ``sized``, also for ``size=``, ``init=`` and so on."""
     sized: bool = False
     """Whether the pipeline consists of the paper's stages, and therefore accepts the variables
     ``videos=``, ``images=``, ``size=``, ``backbone=``, ``text=``, ``recipe=`` and ``folder=``."""
@@ -519,6 +519,8 @@ def _read(path: Path, overrides: Sequence[str], *, on_slurm: bool) -> Pipeline:
         without_box=file.without_box,
         variables=variables,
     )
+    if file.sized:
+        others = [*_recipe_words(variables, file.commands), *others]
     if file.deepspeed_config:
         others.insert(0, write_override("deepspeed_config", file.deepspeed_config))
     if others:
@@ -532,6 +534,16 @@ def _read(path: Path, overrides: Sequence[str], *, on_slurm: bool) -> Pipeline:
         commands = list(map(skipping_unreadable, pipeline.commands))
         pipeline = replace(pipeline, commands=commands, skips_unreadable=True)
     return _tuned(pipeline) if file.tune else pipeline
+
+
+def _recipe_words(variables: Mapping[str, str], commands: Sequence[str]) -> list[str]:
+    """A sized file's values for variables such as ``size``, unless its commands use the names."""
+    return [
+        f"{name}={value}"
+        for name, value in variables.items()
+        if (is_variable(name) or name in (ends.INIT, ends.VAE))
+        and not any(f"{{{name}}}" in line for line in commands)
+    ]
 
 
 def _from_file(command: Command, file: Path) -> Command:

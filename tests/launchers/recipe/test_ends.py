@@ -9,6 +9,7 @@ import yaml
 from PIL import Image
 
 from launchers import cli
+from launchers.pipelines.pipeline import read_pipeline
 from launchers.recipe.ends import network_of
 from pvvae.config.codec import SHIPPED_CONFIGS
 from pvvae.config.layers import ORIGINS
@@ -17,7 +18,7 @@ from pvvae.files import write_text
 from pvvae.run.folder import read_config
 from stages import program
 from tests.launchers.pipelines.pipelines import TWO_STEPS, run_stages_here
-from tests.launchers.recipe.conftest import paper, write_videos
+from tests.launchers.recipe.conftest import configs_of, paper, write_videos
 from tests.stages.tiny_text import write_encoder
 from tests.support.toy_clips import moving_pattern
 
@@ -147,3 +148,21 @@ def test_every_pair_of_variables_samples_or_is_refused(started, capsys):
     with capsys.disabled():
         print(f"{len(accepted)} pairs sample in {runs} pipelines; refused: {refused}")
     assert len(refused) < len(VARIABLES) + 2
+
+
+def sized_file(variables):
+    Path("mine.yaml").write_text(
+        f"extends: {SHIPPED_CONFIGS}/vit/pipeline.yaml\nvariables: {{{variables}}}"
+    )
+    return Path("mine.yaml")
+
+
+def test_a_sized_file_gives_defaults_for_the_variables_of_the_command_line():
+    write_videos()
+    file = sized_file("videos: null, size: mini, init: 'box:vit_plus', unused: anything")
+    for typed, size in (([], "mini"), (["size=tiny"], "tiny")):
+        found = read_pipeline(file, ["videos=videos", *typed])
+        wanted = paper("videos=videos", f"size={size}", "init=box:vit_plus", network="vit")
+        assert (found.folder, configs_of(found)) == (wanted.folder, configs_of(wanted))
+    with pytest.raises(ConfigError, match="needs a value for videos"):
+        read_pipeline(file)
