@@ -14,7 +14,7 @@ from launchers.studies.request import read
 from launchers.studies.resolver import CellSets
 from pvvae.workflows.study.analysis import analyse, weak_row_warnings
 from pvvae.workflows.study.outcomes import read_outcomes
-from pvvae.workflows.study.runs.gathering import stale_cells, stored_cells
+from pvvae.workflows.study.runs.gathering import stored_cells
 from tests.support.processes import ROOT
 from tests.support.stored_pages import changes
 
@@ -45,10 +45,7 @@ STUDIES = sorted(
 )
 PAGES = [ROOT / "docs/results.md", ROOT / "docs/transformer.md", *sorted(RESULTS.glob("*.md"))]
 SECTIONS = [text for page in PAGES for text in re.split(r"\n#+ ", page.read_text())]
-WARNINGS = {
-    "backbones_muon": "its rows do not get equal compute",
-    "optimizers": "were added after the scores were known",
-}
+WARNINGS = {"optimizers": "were added after the scores were known"}
 
 
 @pytest.fixture(autouse=True)
@@ -266,24 +263,6 @@ def test_the_results_page_links_to_every_page_beside_the_outcomes() -> None:
     """The site's navigation does not list these pages."""
     text = (ROOT / "docs/results.md").read_text()
     assert [p.name for p in RESULTS.glob("*.md") if f"(results/{p.name}" not in text] == []
-
-
-def test_the_comparison_under_muon_follows_from_the_stored_curves(tmp_path: Path) -> None:
-    file, text = RESULTS / "backbones_muon/study.yaml", citing("backbones_muon")
-    begun = read(file, [], seeds=[0], only=None)
-    assert stale_cells(begun.study, begun.whole.cells) == {}
-    anew = read(file, [f"folder={tmp_path}"], seeds=[0], only=None)
-    assert f"the CNN {anew.expansion.cells[1].runs['vae'].plain['steps']} steps" in text
-    vit, vit_muon, cnn, cnn_muon = (count / 400e12 for count in anew.counts.values())  # per step
-    outcomes = [o for o in read_outcomes(file.parent) if o.arm["backbone"] == "Transformer"]
-    curve = np.mean([outcome.curves["psnr"] for outcome in outcomes], axis=0)
-    stored = read_outcomes(file.parent)[0].flops["psnr"] / 1e12  # the CNN's
-    for cnn_steps, network in ((235, stored), (400, 400 * cnn)):
-        total = network + cnn_steps * cnn_muon
-        assert f"| {network:.1f} | {cnn_steps * cnn_muon:.1f} | {total:.1f} |" in text
-        steps = total / (vit + vit_muon)
-        row = f"| {steps:.0f} | {steps * vit:.1f} | {steps * vit_muon:.1f} | {total:.1f} |"
-        assert f"{row} {np.interp(steps, *curve.T):.1f} |" in text
 
 
 def test_the_figures_of_the_bundled_transformer_are_the_stored_ones():

@@ -11,6 +11,8 @@ TINY = (
 )
 STUDIES = {
     **{name.replace("/", "-").replace("_", "-"): f"tiny/{name}.yaml" for name in TINY.split()},
+    "backbones": "backbones.yaml videos=data/droid_128 size=tiny",
+    "backbones_muon": "backbones_muon.yaml videos=data/droid_64 size=tiny camera_motion=1",
     "box": "box.yaml",
     "forecast": "tiny/forecast.yaml videos=data/droid_64",
     "latents": "latents.yaml",

@@ -1,17 +1,22 @@
 """The outcomes that releases stored still make their studies' pages, with the same findings."""
 
 import re
+from pathlib import Path
 
 import pytest
 
 from launchers import cli
+from launchers.studies.request import read
 from pvvae.workflows.study.outcomes import read_outcomes
+from pvvae.workflows.study.runs.gathering import stale_cells
 from tests.releases.outcomes import STUDIES, unpack_outcomes
 from tests.support.processes import ROOT
 from tests.support.stored_pages import changes
 
 FINDINGS = {
     "attention": "-4% [-10, 1]",
+    "backbones": "0.2 dB [-0.3, 0.7]; -15% [-25, -4]",
+    "backbones_muon": "3.4 dB [3.2, 3.6]",
     "checkpoints": "0.32 [-0.46, 0.82]",
     "clip-length": "31% [20, 44]; 6% [-29, 59]",
     "clips-table4": "13% [2, 25]",
@@ -39,7 +44,7 @@ FINDINGS = {
     "scaling": "0.34 [0.13, 0.50]",
     "scaling_law": "0.04574 [0.03609, 0.05797]; 0.6262 [0.6175, 0.6349]",
 }
-"""By study, the values with intervals that the manual of 0.5.0 quoted. The exponent of "scaling"
+"""By study, the values with intervals that a release's manual quoted. The exponent of "scaling"
 was 0.240 [0.055, 0.454] there, when its noisy small sizes counted as much as the large ones."""
 
 
@@ -62,3 +67,10 @@ def test_a_page_is_made_from_a_releases_outcomes(name, stored, tmp_path, monkeyp
     assert finished == planned or name == "real-video"  # its last rows are optional
     assert ("This study cannot tell" in page) == (name in ("latents", "scaling"))
     assert changes(FINDINGS.get(name, "")) <= changes(page)
+
+
+def test_a_study_that_left_out_muons_flops_keeps_its_outcomes(stored, monkeypatch):
+    monkeypatch.chdir(ROOT)
+    file, *words = f"configs/studies/{STUDIES['backbones_muon']}".split()
+    begun = read(Path(file), [*words, f"folder={stored / 'backbones_muon'}"], seeds=[0], only=None)
+    assert len(begun.whole.cells) == 6 and stale_cells(begun.study, begun.whole.cells) == {}
