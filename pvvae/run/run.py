@@ -270,7 +270,8 @@ class Run:
             known[NEW_DATA_STEP] = step
         write_json(path, known | {"changes": [*known.get("changes", []), line]})
         for key in changed:
-            say(f"{self.folder}: goes on with another {key}")
+            if not key.startswith("accept_data:"):  # data that did change has a line of its own
+                say(f"{self.folder}: goes on with another {key}")
         if is_longer(self.folder, self._plain):
             (self.folder / FINISHED).unlink(missing_ok=True)
 

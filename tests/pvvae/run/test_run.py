@@ -224,6 +224,12 @@ def test_what_has_changed_is_noted(folder: Path, capsys: pytest.CaptureFixture[s
     assert len(json.loads((folder / "provenance.json").read_text())["changes"]) == 1
 
 
+def test_accepting_unchanged_data_reports_no_change(folder, capsys):
+    begun(folder).close()
+    Run(Config(run=str(folder), accept_data="970450725868"), stage="predictive").close()
+    assert "another" not in capsys.readouterr().err
+
+
 def test_a_moved_run_is_the_same_run(folder: Path) -> None:
     begun(folder).close()
     folder.rename(folder.with_name("moved"))
