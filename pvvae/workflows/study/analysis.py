@@ -331,6 +331,8 @@ def _without_motion(analysis: Analysis, names: Mapping[str, str]) -> list[str]:
     for cell in analysis.cells:
         if not _is_meant_to_predict(study, cell.arm, study.measures[name].stage):
             continue
+        if cell.values(names.get("position_error", "")):  # optical flow misses the motion of balls
+            continue
         motion = cell.values(name).values()
         lost = cell.values(names.get("psnr_lost", "")).values()
         is_control = bool(lost) and not any(lost)

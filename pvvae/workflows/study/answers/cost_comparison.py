@@ -235,6 +235,8 @@ def convergence(study: Study, cells: Sequence[Condition]) -> list[Sooner]:
     for measure in [study.drawn] if study.answer.steps else study.columns:
         own = {cell.name for cell in without_repeated_curves([baseline, *cells], measure)}
         curves = {cell.name: cell.looks(measure.name) for cell in cells}
+        if not any(len(curve) > 1 for seeds in curves.values() for curve in seeds.values()):
+            continue  # a score of the last step alone does not say when a value was reached
         distinct = {
             (cell.name, other.name): (cell, other)
             for cell, other in pairs

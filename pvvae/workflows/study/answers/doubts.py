@@ -102,7 +102,10 @@ def qualified(
 
     A null result is also left open where the positive control of its stage has failed.
     """
-    blind = {one.measure.stage for one in claims if one.claim.expected not in (None, one.verdict)}
+    controls = [one for one in claims if one.claim.expected not in (None, one.verdict)]
+    blind = {one.measure.stage for one in controls}
+    is_waiting = bool(controls) and all(one.verdict == "open" and one.gaps for one in controls)
+    fault = "has not finished" if is_waiting else "has failed"
 
     def judged(answered: Answered) -> Answered:
         claim, measure = answered.claim, answered.measure
@@ -113,7 +116,7 @@ def qualified(
         if names := [cell.name for cell in rows if is_unlearned(cell, measure)]:
             reason = f", since {_unlearned(measure, names, subject='it')}"
         elif study.inconclusive or measure.name in withheld or is_blind:
-            reason = ", since a control has failed" * (not study.inconclusive)
+            reason = f", since a control {fault}" * (not study.inconclusive)
         else:
             return answered
         sentence = f"{capitalised(claim.subject)} cannot be judged by the {measure.label}{reason}."

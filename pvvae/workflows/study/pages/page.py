@@ -37,7 +37,7 @@ from pvvae.workflows.study.spec.entries import Measure
 from pvvae.workflows.study.spec.law_study import LawStudy
 from pvvae.workflows.study.spec.study import Study
 from pvvae.workflows.study.statistics.effects import POWER
-from pvvae.workflows.study.statistics.equal_cost import HOURS, time_of_curves
+from pvvae.workflows.study.statistics.equal_cost import HOURS, SAME_COST, curves_of, time_of_curves
 
 # --- Learning rate sweeps
 
@@ -306,6 +306,18 @@ def _about_costs(analysis: Analysis) -> str:
     return REMARKS["budget" if has_budget else "hours"]
 
 
+def _shared_cost(analysis: Analysis) -> str:
+    """The cost of the first figure: FLOPs where the rows spend equal ones on unequal steps."""
+    measure, cells = analysis.main_measure, analysis.full_size
+    by_flops = curves_of(cells, measure, "flops", by="")
+    steps = {curve[-1][0] for cell in cells for curve in cell.looks(measure.name).values()}
+    drawn = {cell.name for cell in cells if cell.looks(measure.name)}
+    if analysis.study.answer.steps or len(steps) < 2 or not by_flops.keys() >= drawn:
+        return "steps"
+    ends = [curve[-1][0] for name in drawn for curve in by_flops[name].values()]
+    return "flops" if max(ends) <= SAME_COST * min(ends) else "steps"
+
+
 def _first_plot(analysis: Analysis, parts: Sequence[Part]) -> tuple[Plot | None, str]:
     """The figure that shows the study's answer best, and its caption; None before any result."""
     answer, y = analysis.study.answer, analysis.main_measure.name
@@ -313,7 +325,7 @@ def _first_plot(analysis: Analysis, parts: Sequence[Part]) -> tuple[Plot | None,
         "scaling": "scaling-law",
         "correlation": "relation",
         "pareto": "pareto-",
-        "curves": f"curves-{y}-steps",
+        "curves": f"curves-{y}-{_shared_cost(analysis)}",
     }.get("curves" if answer.steps else answer.kind)
     plots = [(plot, part) for part in parts for plot in part.plots]
     found = [pair for pair in plots if wanted and pair[0].name.startswith(wanted)]

@@ -90,6 +90,13 @@ def test_a_reason_that_holds_for_several_measures_is_given_once():
     assert sum("control has not finished" in sentence for sentence in analysis.opening) == 1
 
 
+def test_a_control_that_has_not_finished_is_not_said_to_have_failed():
+    control = ClaimEntry(subject="the defect", measure="gfvd", arm="defect", expected="worse")
+    analysis = analyse(replace(STUDY, claims=(*STUDY.claims, control)), outcomes()[:6])
+    said = " ".join(claim.sentence for claim in analysis.claims)
+    assert "since a control has not finished" in said and "has failed" not in said
+
+
 def test_a_further_measure_that_was_not_learned_leaves_only_its_own_claim_open():
     analysis = analyse(STUDY, outcomes(gfvd_start=300.0))
     assert [claim.verdict for claim in analysis.claims] == ["better", "open", "worse"]
