@@ -279,6 +279,20 @@ def test_the_figures_of_the_bundled_transformer_are_the_stored_ones():
     assert "{:.2f} [{:.2f}, {:.2f}]".format(motion["value"], *motion["interval"]) in page
 
 
+def test_the_figures_of_the_fruit_are_the_stored_ones():
+    page = (ROOT / "docs/small-models.md").read_text().replace("−", "-")
+    stored = json.loads((RESULTS / "box-fruit/held-out.json").read_text())["metrics"]
+    gain, motion = stored["psnr_over_pca"], stored["predicted_motion_explained"]
+    assert "{:.1f} dB [{:.1f}, {:.1f}]".format(gain["value"], *gain["interval"]) in page
+    assert "{:.2f} [{:.2f}, {:.2f}]".format(motion["value"], *motion["interval"]) in page
+    scores = (stored[name]["value"] for name in ("psnr", "untrained_psnr", "pca_psnr"))
+    assert "{:.1f} dB, against {:.1f} for `box:vit_plus` and {:.1f}".format(*scores) in page
+
+
+def test_no_stored_score_holds_a_picture_of_the_videos():
+    assert [path.name for path in RESULTS.rglob("*.json") if '"png"' in path.read_text()] == []
+
+
 def test_the_speed_of_windows_is_the_stored_one():
     page = (ROOT / "docs/transformer.md").read_text()
     ratios = json.loads((RESULTS / "tiles/windows.json").read_text())["ratios"]

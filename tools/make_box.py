@@ -19,6 +19,7 @@ with --study. The networks come out the same, byte for byte.
 import argparse
 import copy
 from collections.abc import Mapping
+from dataclasses import replace
 from pathlib import Path
 
 from pvvae.data.latents.metadata import encoder_digest
@@ -31,6 +32,7 @@ from pvvae.pretrained.box_writing import PackedLatte, PackedVAE, add_to_box, wri
 from pvvae.pretrained.runs import load_vae, trained_frames, trained_sizes, vae_config
 from pvvae.pretrained.vae_folder import describe
 from pvvae.run.folder import is_run, read_config
+from pvvae.vae.predictor import prediction_facts
 from tools.box_card import Trained, card
 
 
@@ -104,6 +106,8 @@ def _vae(run: Path, about: BoxedVAE) -> PackedVAE:
         trained_frames=trained_frames(run),
         trained_sizes=trained_sizes(run),
     )
+    if prediction_facts(run).predicts is False:  # as after the decoder's fine-tuning
+        config = replace(config, predicts=False)
     return PackedVAE(vae=vae, config=config, about=about)
 
 

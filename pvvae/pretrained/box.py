@@ -6,7 +6,7 @@ NAME/                a VAE, as ``Autoencoder.save_pretrained`` writes it
 NAME/                a denoiser: ``latte.json`` (network, latents, sampler) and its weights
 
 A VAE and its denoiser may share a name, and so a folder. The project's boxes are ``models``
-and its subfolders ``lapped``, ``toy`` and ``plus``.
+and its subfolders ``lapped``, ``toy``, ``plus`` and ``fruit``.
 Where a run's folder is asked for, ``box:NAME`` is network NAME of any of them, and
 ``hub:OWNER/NAME`` a model of the Hugging Face hub, ``hub:OWNER/NAME@REVISION`` one of its versions.
 """
@@ -48,6 +48,8 @@ TOY = "toy"
 """The subfolder of ``SHIPPED`` that holds the networks trained on synthetic videos."""
 PLUS = "plus"
 """The subfolder of ``SHIPPED`` that holds the Transformers with our head without seams."""
+FRUIT = "fruit"
+"""The subfolder of ``SHIPPED`` that holds the networks trained on films of turning fruit."""
 PREFIX, HUB = "box:", "hub:"
 
 
@@ -163,7 +165,7 @@ def read_manifest(folder: Path) -> Manifest:
 
 def shipped_folders() -> list[Path]:
     """The project's own boxes, the lapped one first."""
-    folders = (SHIPPED / LAPPED, SHIPPED, SHIPPED / TOY, SHIPPED / PLUS)
+    folders = (SHIPPED / LAPPED, SHIPPED, SHIPPED / TOY, SHIPPED / PLUS, SHIPPED / FRUIT)
     return [folder for folder in folders if folder == SHIPPED or folder.is_dir()]
 
 

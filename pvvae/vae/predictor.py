@@ -43,7 +43,8 @@ def boxed_facts(folder: Path) -> PredictionFacts | None:
     if about is None:
         return None
     if about.twin_of is None:
-        return PredictionFacts(predicts=about.role is None)
+        stated = read_published_config(folder, others=True).prediction.predicts
+        return PredictionFacts(predicts=about.role is None and stated is not False)
     is_shipped = folder.parent in (one.resolve() for one in shipped_folders())
     name = f"{PREFIX}{about.twin_of}" if is_shipped else _shown(folder.with_name(about.twin_of))
     return PredictionFacts(predicts=False, predictor=name)

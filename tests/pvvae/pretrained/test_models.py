@@ -15,8 +15,9 @@ from pvvae.errors import ConfigError
 from pvvae.metrics.motion import flow_errors, future_flow, motion_explained
 from pvvae.metrics.per_frame import to_unit
 from pvvae.pretrained.baseline import read_baseline, write_baseline
-from pvvae.pretrained.box import LAPPED, PLUS, SHIPPED, TOY, located, open_box
+from pvvae.pretrained.box import FRUIT, LAPPED, PLUS, SHIPPED, TOY, located, open_box
 from pvvae.toy.shapes import ball_clips
+from pvvae.vae.predictor import prediction_facts
 from pvvae.workflows.evaluate.futures import moving_errors, predicted
 from pvvae.workflows.lab.demo.clips import OBSERVED, continued_clips, real_clips
 from pvvae.workflows.lab.demo.networks import cast_of, continued
@@ -98,7 +99,7 @@ def test_the_projects_box_is_whole_and_has_both_backbones_a_twin_and_their_latte
 
 
 def test_it_fits_and_its_card_has_a_row_of_each_network_with_figures():
-    others = {SHIPPED / LAPPED, SHIPPED / TOY, SHIPPED / PLUS}
+    others = {SHIPPED / LAPPED, SHIPPED / TOY, SHIPPED / PLUS, SHIPPED / FRUIT}
     files = [path for path in SHIPPED.rglob("*.*") if others.isdisjoint(path.parents)]
     assert sum(path.stat().st_size for path in files) <= MOST_BYTES
     card = (SHIPPED / "README.md").read_text()
@@ -145,3 +146,9 @@ def test_the_transformer_without_seams_beats_a_pca_of_the_very_frames_that_it_re
         return np.mean([clip_psnr(to_uint8(x)[0], y) for x, y in zip(made, clips, strict=True)])
 
     assert psnr(vae.backbone) > psnr(read_baseline(tmp_path).backbone) + 1.5
+
+
+def test_the_vae_of_the_fruit_is_small_and_says_that_it_cannot_predict():
+    assert sum(path.stat().st_size for path in (SHIPPED / FRUIT).rglob("*.*")) < 6_000_000
+    assert prediction_facts(Path("box:fruit")).predicts is False
+    assert prediction_facts(Path("box:vit_plus")).predicts is True
