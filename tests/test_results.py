@@ -1,5 +1,6 @@
 """Committed outcomes are enough to make a study's page again, with the manual's numbers."""
 
+import contextlib
 import json
 import re
 import shutil
@@ -37,11 +38,14 @@ TABLES = [RESULTS / f"table{number}-balls" for number in "456"]
 """Three studies that share one section."""
 LAYOUT = RESULTS / "cnn-layout"
 """A search with one seed and no claims."""
-UNFINISHED = [RESULTS / "table7-balls", RESULTS / "table7-droid"]
+TABLE7 = RESULTS / "table7-balls"
+"""A study whose section also has measurements of speed."""
+UNFINISHED = [RESULTS / "table7-droid"]
 """Designs that were fixed before their runs, some of which are still missing."""
 STUDIES = sorted(
     {path.parent for path in RESULTS.glob("*/outcomes")}
-    - {RECIPE, PREDICTION, DECODERS, PLUS, PLUS_BALLS, FIGURE5, *TABLES, LAYOUT, *UNFINISHED}
+    - {RECIPE, PREDICTION, DECODERS, PLUS, PLUS_BALLS, FIGURE5, *TABLES, LAYOUT}
+    - {TABLE7, *UNFINISHED}
 )
 PAGES = [ROOT / "docs/results.md", ROOT / "docs/transformer.md", *sorted(RESULTS.glob("*.md"))]
 SECTIONS = [text for page in PAGES for text in re.split(r"\n#+ ", page.read_text())]
@@ -437,6 +441,35 @@ def test_the_figures_of_tables_4_to_6_follow_from_the_stored_outcomes():
         seeds = [one.values for one in read_outcomes(study) if name in one.arm.values()]
         means = [np.mean([one[key] for one in seeds]) for key in ("path", "position", "psnr")]
         assert "| {} | {:.2f} | {:.1f} | {:.1f} |".format(row, *means) in text
+
+
+@pytest.fixture(scope="module")
+def table7_page(tmp_path_factory):
+    out = tmp_path_factory.mktemp("table7")
+    with contextlib.chdir(ROOT):
+        assert cli.main(["study", str(TABLE7 / "study.yaml"), "--report", "--out", str(out)]) == 0
+    return (out / "study.md").read_text()
+
+
+def test_the_figures_of_table_7_follow_from_the_stored_outcomes(table7_page):
+    text = citing(TABLE7.name)
+    benches = (json.loads(path.read_text()) for path in TABLE7.glob("speed-*.json"))
+    gains = [-np.log(one["ratios"]["trained/cnn/trained/vit"]) for one in benches]
+    speed = in_percent(100 * np.expm1(with_interval(gains)))
+    assert len(gains) == 3 and "15 of 15 runs" in table7_page
+    assert changes(text) - changes(table7_page) == {speed}
+    for row in ("cnn", "vit", "causal", "vit_plus"):
+        seeds = [one for one in read_outcomes(TABLE7) if one.arm["backbone"] == row]
+        names = ("psnr", "position", "path", "good")
+        means = [np.mean([one.values[name] for one in seeds]) for name in names]
+        cells = "| {:,.0f} | {:.1f} | {:.2f} | {:.2f} | {:.2f} |"
+        assert cells.format(seeds[0].data["steps"], *means) in text
+
+
+def test_the_page_of_table_7_opens_over_flops_and_says_nothing_that_it_cannot_know(table7_page):
+    assert "plots/curves-heldout-flops.svg" in table7_page.partition("## Warnings")[0]
+    assert "hardly predict" not in table7_page and "stripes is" not in table7_page
+    assert "the final held-out PSNR" in table7_page and "the final share of" not in table7_page
 
 
 def test_the_table_of_layouts_has_the_stored_figures():

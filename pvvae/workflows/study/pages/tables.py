@@ -98,7 +98,8 @@ def means_grid(analysis: Analysis) -> Grid:
         mean = fmean(analysis.cells[0].values(measure.name).values())
         value = plain_minus(f"{mean:z,.{decimals(abs(mean), 3) if mean else 0}f}")
         label = measure.label + "," * ("," in measure.label)
-        said.append(f"the {label} is {value}{with_space(measure.unit)}")
+        verb = "are" if measure.label.endswith("stripes") else "is"
+        said.append(f"the {label} {verb} {value}{with_space(measure.unit)}")
     return (
         replace(grid, remarks=(*grid.remarks, f"In every row, {listed(said)}.")) if said else grid
     )
