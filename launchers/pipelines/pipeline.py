@@ -520,7 +520,7 @@ def _read(path: Path, overrides: Sequence[str], *, on_slurm: bool) -> Pipeline:
         variables=variables,
     )
     if file.sized:
-        others = [*_recipe_words(variables, file.commands), *others]
+        others = [*_recipe_words(variables, file.commands, typed=overrides), *others]
     if file.deepspeed_config:
         others.insert(0, write_override("deepspeed_config", file.deepspeed_config))
     if others:
@@ -536,12 +536,18 @@ def _read(path: Path, overrides: Sequence[str], *, on_slurm: bool) -> Pipeline:
     return _tuned(pipeline) if file.tune else pipeline
 
 
-def _recipe_words(variables: Mapping[str, str], commands: Sequence[str]) -> list[str]:
-    """A sized file's values for variables such as ``size``, unless its commands use the names."""
+def _recipe_words(
+    variables: Mapping[str, str], commands: Sequence[str], *, typed: Sequence[str]
+) -> list[str]:
+    """A sized file's values for variables such as ``size``, unless its commands use the names.
+
+    A typed ``init=`` or ``vae=`` replaces the file's model, whichever of the two names that has.
+    """
+    models = ends.given_models(typed) or [ends.INIT, ends.VAE]
     return [
         f"{name}={value}"
         for name, value in variables.items()
-        if (is_variable(name) or name in (ends.INIT, ends.VAE))
+        if (is_variable(name) or (name in models and value != "null"))
         and not any(f"{{{name}}}" in line for line in commands)
     ]
 

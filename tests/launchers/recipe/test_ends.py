@@ -166,3 +166,15 @@ def test_a_sized_file_gives_defaults_for_the_variables_of_the_command_line():
         assert (found.folder, configs_of(found)) == (wanted.folder, configs_of(wanted))
     with pytest.raises(ConfigError, match="needs a value for videos"):
         read_pipeline(file)
+
+
+@pytest.mark.parametrize("in_file", ["init", "vae"])
+def test_a_typed_model_replaces_the_one_in_a_sized_file(in_file):
+    write_videos()
+    file = sized_file(f"videos: videos, size: mini, {in_file}: 'box:fruit'")
+    for typed in ("init=box:vit_plus", "vae=box:vit_plus", f"{in_file}=null"):
+        model = [] if typed.endswith("null") else [typed]
+        wanted = paper("videos=videos", "size=mini", *model, network="vit")
+        assert configs_of(read_pipeline(file, [typed])) == configs_of(wanted)
+    with pytest.raises(ConfigError, match="give one of them"):
+        read_pipeline(file, ["init=box:vit_plus", "vae=box:vit_plus"])
