@@ -25,13 +25,12 @@ set:
   decoder_finetune: {steps: 4000, discriminator: null}
   extract_latents: {clip_step: 1, flips: false, batch: 32}
   latte:
-    steps: 20000
+    steps: 40000
     batch: 16
     slots: 1
     times: logit_normal
     time_shift: 100
-    denoiser: {depth: 6, width: 128, heads: 4, mlp_ratio: 2.0, positions: sinusoids, target: clean}
-    optimizer: {lr: 4e-3}
+    denoiser: {depth: 6, width: 128, heads: 4, mlp_ratio: 2.0, mlp: swiglu, qk_norm: true, positions: sinusoids, target: clean}
     engine: {ema_decay: 0.999, ema_warmup: true}
     sampler: &sampler {method: midpoint, steps: 10}
   generate: {num: 256, sampler: *sampler}
