@@ -98,7 +98,7 @@ def add_to_box(
 
     Args:
         folder: the box's folder.
-        lattes: the denoisers, by name.
+        lattes: the denoisers, by name. A denoiser may have the name of its own VAE.
         card: replaces the box's card; None keeps it.
         overwrite: whether a denoiser of the same name may be replaced.
 
@@ -107,7 +107,8 @@ def add_to_box(
     """
     box, manifest = open_box(folder), read_manifest(folder)
     for name, latte in lattes.items():
-        if (folder / name).exists() and not (overwrite and name in box.lattes):
+        may_write = overwrite if name in box.lattes else name == latte.about.vae
+        if (folder / name).exists() and not may_write:
             raise ConfigError(
                 f"{folder / name}: is there already; choose another name, or replace a denoiser "
                 "with --overwrite"

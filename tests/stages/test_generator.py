@@ -178,3 +178,5 @@ def test_a_generator_of_any_name_joins_a_box_and_leaves_the_rest_alone(monkeypat
         with pytest.raises(SystemExit):
             make("--add", "--generator", refused)
     assert list(open_box(Path("box")).lattes) == ["mine"]
+    make("--add", "--generator", "linear=runs/latte")  # it may share the name of its VAE
+    assert open_box(Path("box")).lattes["linear"].vae == "linear"
