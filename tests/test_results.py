@@ -293,6 +293,17 @@ def test_the_figures_of_the_fruit_are_the_stored_ones():
     assert "{:.1f} dB, against {:.1f} for `box:vit_plus` and {:.1f}".format(*scores) in page
 
 
+def test_the_figures_of_the_generated_fruit_are_the_stored_ones():
+    page = (ROOT / "docs/small-models.md").read_text()
+    stored = json.loads((RESULTS / "box-fruit/samples.json").read_text())
+    names = "right_class", "speed", "central_flow", "turns_one_way", "turns_back", "close_copies"
+    row = "| {} | {:.0%} | {:.2f} | {:.2f} | {:.0%} | {:.0%} | {:.0%} |"
+    for kind in ("Samples", "Step 0", "Reconstructions", "Real", "Held-out varieties"):
+        assert row.format(kind, *(stored[kind][name]["value"] for name in names)) in page
+    made, real = (stored[kind]["speed"]["value"] for kind in ("Samples", "Real"))
+    assert f"{made / real:.0%} of the real speed" in page
+
+
 def test_no_stored_score_holds_a_picture_of_the_videos():
     assert [path.name for path in RESULTS.rglob("*.json") if '"png"' in path.read_text()] == []
 

@@ -117,6 +117,7 @@ def turning(clip: Frames) -> dict[str, float]:
     """The net sideways flow in the middle of the frame, and whether it keeps one direction.
 
     A clip turns one way if all four of its quarters have at least ``LEAST_TURN`` in that direction.
+    It turns back if it has a quarter with as much in each direction.
     """
     grey, search = grey_frames(torch.from_numpy(clip[::2].copy())), flow_search()
     middle = slice(SIDE // 3, 2 * SIDE // 3)
@@ -124,14 +125,20 @@ def turning(clip: Frames) -> dict[str, float]:
     sideways = [np.median(flow[middle, middle, 0]) for flow in flows]
     quarters = np.reshape(sideways, (4, -1)).mean(1) * clip.shape[2] / SIDE / 2
     one_way = (quarters * np.sign(quarters.mean()) >= LEAST_TURN).all()
-    return {"central_flow": float(abs(quarters.mean())), "turns_one_way": float(one_way)}
+    return {
+        "central_flow": float(abs(quarters.mean())),
+        "turns_one_way": float(one_way),
+        "turns_back": float(min(quarters.max(), -quarters.min()) >= LEAST_TURN),
+    }
 
 
 def nearest_errors(clips: Frames, films: Sequence[Film]) -> torch.Tensor:
     """Each clip's mean squared error, in levels, to the nearest clip at any start of any film."""
     own, errors = torch.from_numpy(clips).flatten(2).float() - 128, []
     for film in films:
-        apart = torch.cdist(own, torch.from_numpy(film.frames).flatten(1).float() - 128).square()
+        frames = torch.from_numpy(film.frames).flatten(1).float() - 128
+        # With a batch of clips, cdist would copy the film once for each of them.
+        apart = torch.cdist(own.flatten(0, 1), frames).square().unflatten(0, own.shape[:2])
         starts = len(film.frames) - SPAN + 1
         sums = [apart[:, i, i * STRIDE : i * STRIDE + starts] for i in range(FRAMES)]
         errors.append(torch.stack(sums).sum(0).amin(1) / own[0].numel())
@@ -185,7 +192,8 @@ def planted_faults(clips: Frames) -> dict[str, Frames]:
 def draw_picture(out: Path, samples: Frames) -> None:
     """Write the first samples as an animation, without choosing among them."""
     rows = samples[:SHOWN].reshape(-1, COLUMNS, *samples.shape[1:])
-    write_rows(out, {"Generated from noise": list(np.concatenate(list(rows), axis=2))})
+    title = "Generated from noise"
+    write_rows(out, {title: list(np.concatenate(list(rows), axis=2))}, given={title: 0})
 
 
 def main() -> None:

@@ -20,10 +20,12 @@ def sliding(seed):
 
 def test_only_steady_motion_turns_one_way():
     clip = sliding(0).clip(3)
+    right = {"central_flow": 1, "turns_one_way": 1, "turns_back": 0}
     for steady in (clip, clip[::-1]):
-        assert turning(steady) == pytest.approx({"central_flow": 1, "turns_one_way": 1}, abs=0.05)
-    for name, (faulty,) in planted_faults(clip[None]).items():
-        assert not turning(faulty)["turns_one_way"], name
+        assert turning(steady) == pytest.approx(right, abs=0.05)
+    found = {name: turning(faulty) for name, (faulty,) in planted_faults(clip[None]).items()}
+    assert not any(scores["turns_one_way"] for scores in found.values())
+    assert found["There and back"]["turns_back"] and not found["Frozen"]["turns_back"]
 
 
 def test_a_copy_is_found_at_any_start_of_any_film():

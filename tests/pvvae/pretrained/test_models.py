@@ -11,6 +11,7 @@ from pvvae.autoencoder import Autoencoder
 from pvvae.autoencoder.long_video import through
 from pvvae.data.video.pixels import to_pixels, to_uint8
 from pvvae.denoiser.generator import open_as_scored
+from pvvae.diffusers import PVPipeline
 from pvvae.errors import ConfigError
 from pvvae.metrics.motion import flow_errors, future_flow, motion_explained
 from pvvae.metrics.per_frame import to_unit
@@ -23,7 +24,7 @@ from pvvae.workflows.lab.demo.clips import OBSERVED, continued_clips, real_clips
 from pvvae.workflows.lab.demo.networks import cast_of, continued
 from pvvae.workflows.lab.demo.page import demonstrate
 from pvvae.workflows.pages.film import clip_psnr
-from tools import ball_figures
+from tools import ball_figures, fruit_figures
 
 MOST_BYTES = 24 * 2**20
 """What a clone may carry of weights, for each of the two boxes."""
@@ -152,3 +153,13 @@ def test_the_vae_of_the_fruit_is_small_and_says_that_it_cannot_predict():
     assert sum(path.stat().st_size for path in (SHIPPED / FRUIT).rglob("*.*")) < 6_000_000
     assert prediction_facts(Path("box:fruit")).predicts is False
     assert prediction_facts(Path("box:vit_plus")).predicts is True
+
+
+def test_generated_fruit_have_the_colour_of_their_class_and_turn():
+    pipeline = PVPipeline.from_pretrained("box:fruit")
+    assert len(pipeline.denoiser.facts.classes) >= 20
+    clips = fruit_figures.sampled(pipeline, ["strawberry", "quince"] * 4)
+    assert clips.shape == (8, 17, 48, 48, 3)
+    red, green, _ = clips[:, :, 16:32, 16:32].mean((1, 2, 3)).T
+    assert max((green / red)[::2]) < 0.6 < min((green / red)[1::2])
+    assert np.mean([fruit_figures.turning(clip)["central_flow"] for clip in clips]) > 0.3
