@@ -66,7 +66,9 @@ def model_commands(graph: Graph) -> list[str]:
     outputs = [job.interface.output for job in graph.jobs if Path(job.name).parent == folder]
     name = f"./{folder}" if str(folder).startswith("-") else str(folder)
     commands = []
-    if outputs.count("denoiser") == 1:
+    denoisers = outputs.count("denoiser")
+    # Of several denoisers, the folder stands for the one that was sampled.
+    if denoisers == 1 or (denoisers and outputs.count("samples") == 1):
         commands += [["sample", "--run", name], ["export", name, f"{name}/generator"]]
     if (outputs.count("decoder") or outputs.count("video_vae")) == 1:
         commands.append(["reconstruct", "IN.mp4", "OUT.mp4", "--run", name])

@@ -9,7 +9,7 @@ import yaml
 from PIL import Image
 
 from launchers import cli
-from launchers.pipelines.pipeline import read_pipeline
+from launchers.pipelines.pipeline import _stages, model_commands, read_pipeline
 from launchers.recipe.ends import network_of
 from pvvae.config.codec import SHIPPED_CONFIGS
 from pvvae.config.layers import ORIGINS
@@ -178,3 +178,15 @@ def test_a_typed_model_replaces_the_one_in_a_sized_file(in_file):
         assert configs_of(read_pipeline(file, [typed])) == configs_of(wanted)
     with pytest.raises(ConfigError, match="give one of them"):
         read_pipeline(file, ["init=box:vit_plus", "vae=box:vit_plus"])
+
+
+def test_the_pipeline_of_one_subject_fine_tunes_its_latte_and_stands_for_that_one():
+    file = SHIPPED_CONFIGS / "box/fruit/pipeline.yaml"
+    words = ["videos=videos", "folder=runs/own", "frame_stride=1", "latte.denoiser.width=32"]
+    pipeline = read_pipeline(file, words)
+    first, second = (job.plain for job in _stages(pipeline.commands) if job.kind == "latte")
+    assert second["init"] == first["run"]
+    assert configs_of(pipeline)["generate"].latte == second["run"]
+    assert (first["time_shift"], second["time_shift"]) == (100, None)
+    assert first["denoiser"] == second["denoiser"] and first["denoiser"]["width"] == 32
+    assert "pvvae sample --run runs/own" in model_commands(pipeline)
