@@ -42,6 +42,7 @@ def test_the_help_lists_every_variable(listed):
     declared = {
         name for plain in shipped if "commands" in plain for name in plain.get("variables", ())
     }
+    declared = {name for name in declared if not name.startswith(PREPARE)}  # listed as prepare.X
     assert "videos" in declared
     of_file = {field.name for field in fields(PipelineFile)} - ONLY_IN_THE_FILE
     of_clips = {*clip_keys.RATES, "frames", CAMERA_MOTION}
