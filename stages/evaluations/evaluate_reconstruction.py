@@ -2,7 +2,7 @@
 
 from collections.abc import Mapping, Sequence
 from contextlib import closing
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 from statistics import fmean, median
 
@@ -38,6 +38,7 @@ from pvvae.run.interface import OPTIONAL_CLIPS, OPTIONAL_WEIGHTS, Input, Interfa
 from pvvae.run.items import ItemResults, ItemRow, ResumableItems
 from pvvae.run.progress import progress, say
 from pvvae.run.run import Run
+from pvvae.vae.predictor import prediction_facts
 from pvvae.vae.step_zero import untrained_vae
 from pvvae.workflows.artefacts.probes import ArtefactProber, default_clips
 from pvvae.workflows.artefacts.summary import KEY as ARTEFACTS
@@ -176,6 +177,7 @@ def run(config: Config) -> None:
         elif config.tile == "windows" and (window := vae.backbone.spatial_window):
             found.protocol["tile"] = f"windows of {window[0]} x {window[1]} pixels"
         _add_artefacts(found, rows[: config.searched(len(rows))], vae, seed=config.seed)
+        _note_untrained_prediction(found, config)
         if not is_in_overfitting_test(record.folder):  # its VAE is not meant for other clips
             _say_findings(found)
         results = plugins.added_to(_results(config, vae, clips, found), rows=rows)
@@ -194,6 +196,14 @@ def _add_artefacts(
     artefacts = summarise_rows(rows, group=stride.time, cell=stride.space, seed=seed)
     found.metrics.update(artefacts.metrics)
     found.facts[ARTEFACTS] = artefacts.facts
+
+
+def _note_untrained_prediction(found: Summary, config: Config) -> None:
+    """Add a note to the error of prediction if the scored decoder was not trained to predict."""
+    source, error = config.predictor or config.vae, found.metrics.get("predicted_mse")
+    if error and isinstance(source, str) and prediction_facts(Path(source)).predicts is False:
+        note = "the decoder that predicts was last trained without dropping frames"
+        found.metrics["predicted_mse"] = replace(error, note=note)
 
 
 def _say_findings(found: Summary) -> None:

@@ -28,6 +28,8 @@ from pvvae.pretrained.vae_folder import describe
 from pvvae.run.folder import read_config
 from pvvae.vae import trainer
 from pvvae.workflows.report.fed_clips import training_clips
+from pvvae.workflows.report.runs.run_records import find_groups
+from pvvae.workflows.report.runs.summary import summary
 from stages import program
 from tests.arch.peers.tiny_diffusers import save_tiny
 from tests.launchers.squares import moving_squares
@@ -263,6 +265,16 @@ def test_an_inherited_predictor_is_named():
     config = program.load(ROOT / "configs/cnn/evaluate_reconstruction.yaml", [f"vae={RUNS}"])[1]
     with pytest.raises(ConfigError, match=r"^predictor: runs/cnn/predictive: .*predictor=null"):
         config.check(1)
+
+
+def test_the_report_says_when_the_scored_decoder_was_not_trained_to_predict():
+    note = "was last trained without dropping frames"
+    assert note not in summary(find_groups(RUNS))
+    sets = ["predictor=null", "run=alone/evaluate_reconstruction"]
+    start, config = program.load(RUNS / "evaluate_reconstruction/config.yaml", sets)
+    start(config)
+    text = summary(find_groups(Path("alone")))
+    assert note in text and "At this size" not in text
 
 
 def test_a_kept_step_of_latte_samples():

@@ -49,11 +49,11 @@ def summary(groups: Sequence[RunGroup]) -> str:
     """The first paragraphs of the page."""
     everyone, groups = groups, [group for group in groups if not group.memorises]
     if len(groups) >= MANY:
-        said = (_best(groups), _inflated(groups), _losses(groups))
+        said = (_best(groups), _notes(groups, "psnr"), _losses(groups))
         return f"<p>This report compares {len(groups)} networks. {' '.join(filter(None, said))}</p>"
     paragraphs = [
         [_trained(everyone)],
-        [_validated(groups), _rebuilt(groups), _inflated(groups)],
+        [_validated(groups), _rebuilt(groups), _notes(groups, "psnr")],
         [_predicted(groups), _predicted_motion(groups)],
         [_generated(groups)],
         [_losses(groups)],
@@ -191,8 +191,9 @@ def _rebuilt(groups: Sequence[RunGroup]) -> str:
     return f"On {clips} held-out clips{shape}, {_listed(parts)}.{above}"
 
 
-def _inflated(groups: Sequence[RunGroup]) -> str:
-    notes = ((g, at(RECONSTRUCTION, "metrics", "psnr", "note")(results_of(g))) for g in groups)
+def _notes(groups: Sequence[RunGroup], metric: str) -> str:
+    """What each group's evaluation of reconstructions has noted about a metric."""
+    notes = ((g, at(RECONSTRUCTION, "metrics", metric, "note")(results_of(g))) for g in groups)
     return " ".join(f"For {name(group)}, {escape(note)}." for group, note in notes if note)
 
 
@@ -230,9 +231,11 @@ def _predicted(groups: Sequence[RunGroup]) -> str:
     observed = _first(groups, lambda g: g.observed)
     frames = _first(groups, lambda g: len(g.results(RECONSTRUCTION)["curves"]["psnr"]))
     shown = f"When it predicts a clip from the first {observed} of its {frames} frames, "
+    notes = _notes(groups, "predicted_mse")
+    conclusion = f"Here, {verdict}. {notes}" if notes else f"At this size, {verdict}."
     return (
         f"{shown if observed else ''}{_listed(parts)} than a repetition of the last observed "
-        f"frame. At this size, {verdict}."
+        f"frame. {conclusion}"
     )
 
 
