@@ -25,6 +25,7 @@ from pvvae.workflows.study.spec.study import Study
 from pvvae.workflows.study.statistics.effects import Effect, paired_effect
 from pvvae.workflows.study.statistics.equal_cost import (
     HOURS,
+    SAME_COST,
     Equal,
     at_equal_cost,
     cost_of_reaching,
@@ -135,13 +136,37 @@ def compare_at_equal_costs(study: Study, cells: Sequence[Condition]) -> list[Com
     keys = [key for key, cost in COSTS.items() if cost.equal]
     if study.answer.kind == "curves":  # parameters do not grow during training
         keys = ["flops", time_of_curves(cells, measure)]
-        cells = without_repeated_curves(cells, measure)
+        cells = without_repeated_curves(without_short_controls(study, cells, measure), measure)
     for key in keys:
         curves = curves_of(cells, measure, key, by=study.answer.by)
         if len(curves) > 1:
             equal, whose = at_equal_cost(curves, key), _whose(cells, measure, key)
             found.append(_compared(measure, equal, whose=whose, remark=left_out(cells, measure)))
     return found
+
+
+def without_short_controls(
+    study: Study, cells: Sequence[Condition], measure: Measure
+) -> list[Condition]:
+    """The cells, without the positive controls that get fewer FLOPs than every other row.
+
+    With such a control, the other rows would be compared early in their training, where it ends.
+    """
+    controls = {
+        arm.name
+        for claim in study.comparisons
+        if claim.expected == "worse"
+        for arm, _ in compared_cells(study, claim, cells)
+    }
+    ends = {
+        name: max(curve[-1][0] for curve in seeds.values())
+        for name, seeds in curves_of(cells, measure, "flops", by="").items()
+    }
+    others = [end for name, end in ends.items() if name not in controls]
+    if len(others) < 2:  # the control is then a part of the only comparison
+        return list(cells)
+    short = {name for name in controls & ends.keys() if SAME_COST * ends[name] < min(others)}
+    return [cell for cell in cells if cell.name not in short]
 
 
 def _whose(cells: Sequence[Condition], measure: Measure, cost: str) -> str:

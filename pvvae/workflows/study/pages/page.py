@@ -9,6 +9,7 @@ from matplotlib import ticker
 from pvvae.workflows.report.tables.grid import Grid, GridCell, Line
 from pvvae.workflows.study.analysis import Analysis, analyse, control_warnings, weak_row_warnings
 from pvvae.workflows.study.answers.claims import is_seen
+from pvvae.workflows.study.answers.cost_comparison import without_short_controls
 from pvvae.workflows.study.answers.learning_rates import Swept, edge_warnings
 from pvvae.workflows.study.cells import without_repeated_curves
 from pvvae.workflows.study.outcomes import Outcome, arm_name
@@ -308,7 +309,8 @@ def _about_costs(analysis: Analysis) -> str:
 
 def _shared_cost(analysis: Analysis) -> str:
     """The cost of the first figure: FLOPs where the rows spend equal ones on unequal steps."""
-    measure, cells = analysis.main_measure, analysis.full_size
+    measure = analysis.main_measure
+    cells = without_short_controls(analysis.study, analysis.full_size, measure)
     by_flops = curves_of(cells, measure, "flops", by="")
     steps = {curve[-1][0] for cell in cells for curve in cell.looks(measure.name).values()}
     drawn = {cell.name for cell in cells if cell.looks(measure.name)}
