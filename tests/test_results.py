@@ -12,7 +12,6 @@ from scipy import stats
 
 from launchers import cli
 from launchers.studies.request import read
-from launchers.studies.resolver import CellSets
 from pvvae.workflows.study.analysis import analyse, weak_row_warnings
 from pvvae.workflows.study.outcomes import read_outcomes
 from pvvae.workflows.study.runs.gathering import stored_cells
@@ -40,12 +39,12 @@ LAYOUT = RESULTS / "cnn-layout"
 """A search with one seed and no claims."""
 TABLE7 = RESULTS / "table7-balls"
 """A study whose section also has measurements of speed."""
-UNFINISHED = [RESULTS / "table7-droid"]
-"""Designs that were fixed before their runs, some of which are still missing."""
+TABLE7_DROID = RESULTS / "table7-droid"
+"""A study whose positive control gets a tenth of the other rows' FLOPs."""
 STUDIES = sorted(
     {path.parent for path in RESULTS.glob("*/outcomes")}
     - {RECIPE, PREDICTION, DECODERS, PLUS, PLUS_BALLS, FIGURE5, *TABLES, LAYOUT}
-    - {TABLE7, *UNFINISHED}
+    - {TABLE7, TABLE7_DROID}
 )
 PAGES = [ROOT / "docs/results.md", ROOT / "docs/transformer.md", *sorted(RESULTS.glob("*.md"))]
 SECTIONS = [text for page in PAGES for text in re.split(r"\n#+ ", page.read_text())]
@@ -74,15 +73,6 @@ def test_a_page_is_made_from_the_committed_outcomes(folder: Path, tmp_path: Path
     assert WARNINGS.get(folder.name, "") in page
     quoted = changes(citing(folder.name))
     assert quoted and quoted <= changes(page)
-
-
-@pytest.mark.parametrize("folder", UNFINISHED, ids=lambda path: path.name)
-def test_an_unfinished_study_would_continue_without_repeating_an_outcome(folder, monkeypatch):
-    if not (outcomes := read_outcomes(folder)):
-        monkeypatch.setattr(CellSets, "_flops", lambda *_: 1e12)  # counting takes seconds
-    asked = read(folder / "study.yaml", [], seeds=None, only=None)
-    assert len(stored_cells(asked.study, asked.whole.cells)) == len(outcomes)
-    assert len(outcomes) < len(asked.whole.cells) and asked.study.seeds == (0, 1, 2)
 
 
 def test_the_table_of_lattes_recipes_has_the_stored_figures(tmp_path: Path) -> None:
@@ -481,6 +471,39 @@ def test_the_page_of_table_7_opens_over_flops_and_says_nothing_that_it_cannot_kn
     assert "plots/curves-heldout-flops.svg" in table7_page.partition("## Warnings")[0]
     assert "hardly predict" not in table7_page and "stripes is" not in table7_page
     assert "the final held-out PSNR" in table7_page and "the final share of" not in table7_page
+
+
+@pytest.fixture(scope="module")
+def droid_page(tmp_path_factory):
+    out, file = tmp_path_factory.mktemp("table7-droid"), TABLE7_DROID / "study.yaml"
+    with contextlib.chdir(ROOT):
+        assert cli.main(["study", str(file), "--report", "--out", str(out)]) == 0
+    return (out / "study.md").read_text()
+
+
+def test_the_figures_of_table_7_on_real_video_follow_from_the_stored_outcomes(droid_page):
+    text, outcomes = citing(TABLE7_DROID.name), read_outcomes(TABLE7_DROID)
+    assert "15 of 15 runs" in droid_page and "This study cannot tell" not in droid_page
+    assert changes(text) and changes(text) <= changes(droid_page)
+    for row in ("tuned_cnn", "vit", "causal", "vit_plus"):
+        seeds = [one for one in outcomes if one.arm["backbone"] == row]
+        names = ("psnr", "pca", "lpips", "pca_lpips", "motion")
+        psnr, pca, lpips, pca_lpips, motion = (
+            np.array([one.values[name] for one in seeds]) for name in names
+        )
+        assert len(seeds) == 3 and min(psnr - pca) >= 1
+        means = np.mean([psnr, psnr - pca, lpips, motion], axis=1)
+        cells = "| {:,.0f} | {:.2f} | {:.2f} | {:.3f} | {:.2f} |"
+        assert cells.format(seeds[0].data["steps"], *means) in text
+        assert f"| PCA | | | {pca.mean():.2f} | | {pca_lpips.mean():.3f} |" in text
+
+
+def test_a_short_control_does_not_set_the_cost_at_which_the_other_rows_are_compared(droid_page):
+    assert "plots/curves-heldout-flops.svg" in droid_page.partition("## Warnings")[0]
+    compared = re.findall(r"At equal FLOPs \(([\d.]+) TFLOPs[^)]*\), (\S+)", droid_page)
+    assert [row for _, row in compared] == ["vit", "causal", r"vit\_plus"]
+    assert all(float(flops) > 54 for flops, _ in compared)
+    assert "cannot be compared" not in droid_page
 
 
 def test_the_table_of_layouts_has_the_stored_figures():
