@@ -160,6 +160,9 @@ def test_generated_fruit_have_the_colour_of_their_class_and_turn():
     assert len(pipeline.denoiser.facts.classes) >= 20
     clips = fruit_figures.sampled(pipeline, ["strawberry", "quince"] * 4)
     assert clips.shape == (8, 17, 48, 48, 3)
-    red, green, _ = clips[:, :, 16:32, 16:32].mean((1, 2, 3)).T
-    assert max((green / red)[::2]) < 0.6 < min((green / red)[1::2])
+    # Pixels are counted in the whole frame, because a strawberry may show its leaves in the middle.
+    r, g, b = np.moveaxis(clips.astype(float), -1, 0)
+    red, yellow = (g < 0.6 * r).mean((1, 2, 3)), ((g > 0.6 * r) & (b < 0.5 * g)).mean((1, 2, 3))
+    assert min(red[::2]) > 0.15 and max(yellow[::2]) < 0.05
+    assert min(yellow[1::2]) > 0.15 and max(red[1::2]) < 0.05
     assert np.mean([fruit_figures.turning(clip)["central_flow"] for clip in clips]) > 0.3
