@@ -4,6 +4,7 @@ import argparse
 import ctypes
 import os
 import re
+import resource
 from contextlib import suppress
 from pathlib import Path
 
@@ -34,8 +35,20 @@ def held(*, peak: bool = False) -> int:
 
     if (device := distributed.device()).type == "cuda":
         return (torch.cuda.max_memory_reserved if peak else torch.cuda.memory_allocated)(device)
+    return _status_bytes("VmHWM" if peak else "VmRSS")
+
+
+def peak_resident() -> int:
+    """This process's own peak resident memory in bytes.
+
+    On Linux, ``ru_maxrss`` begins at the parent's peak, so it is used only where there is no /proc.
+    """
+    return _status_bytes("VmHWM") or resource.getrusage(resource.RUSAGE_SELF).ru_maxrss
+
+
+def _status_bytes(name: str) -> int:
     status = STATUS.read_text() if STATUS.is_file() else ""
-    found = re.search(rf"^{'VmHWM' if peak else 'VmRSS'}:\s*(\d+) kB", status, re.MULTILINE)
+    found = re.search(rf"^{name}:\s*(\d+) kB", status, re.MULTILINE)
     return 0 if found is None else int(found[1]) * 1024
 
 

@@ -1,7 +1,6 @@
 """The cost of metrics: FVD beyond I3D's forward passes, and the artefact measures."""
 
 import argparse
-import resource
 import statistics
 import tempfile
 import time
@@ -11,6 +10,7 @@ from typing import TYPE_CHECKING, Any
 
 from arch.ranges import Count, Several
 from launchers.arguments import clip_of, number
+from launchers.memory_budget import peak_resident
 from launchers.shipped_configs import config_named
 from pvvae.errors import ConfigError
 
@@ -161,11 +161,11 @@ def run(arguments: argparse.Namespace) -> dict[str, Any]:
     shape = (1, *clip_of(arguments.clip), 3)
     device = str(distributed.device())
     _turn(FVD(device=device), _noise(shape, seed=0), real=True)  # warms up
-    videos, laps, resident = FVD(device=device), [], [_resident()]
+    videos, laps, resident = FVD(device=device), [], [peak_resident()]
     with progress("clips", 2 * num) as bar:
         for seed in range(2 * num):
             laps.append(_turn(videos, _noise(shape, seed=seed), real=seed % 2 == 0))
-            resident.append(_resident())
+            resident.append(peak_resident())
             bar.update()
     distances = _timed(videos.compute)
     fvd, bare = (sum(column) for column in zip(*laps, strict=True))
@@ -179,7 +179,7 @@ def run(arguments: argparse.Namespace) -> dict[str, Any]:
             "one_clip": _clip_bytes(videos, _noise(shape, seed=0)),
             "statistics": _statistics_bytes(weighed),
             "grown_over_clips": resident[-1] - resident[len(resident) // 2],
-            "resident": _resident(),
+            "resident": peak_resident(),
         },
         "protocol": {
             "clips": num,
@@ -278,8 +278,3 @@ def _statistics_bytes(num: int) -> int:
             videos.add(row, frames=17, real=clip % 2 == 0)
         videos.compute()
     return int(live.peak)
-
-
-def _resident() -> int:
-    """This process's peak resident memory in bytes; Linux counts it in KiB."""
-    return resource.getrusage(resource.RUSAGE_SELF).ru_maxrss * 1024

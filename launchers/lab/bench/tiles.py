@@ -12,6 +12,7 @@ from collections.abc import Callable, Mapping
 from contextlib import suppress
 from functools import partial
 from itertools import cycle, islice
+from multiprocessing import get_context
 from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import TYPE_CHECKING, Any
@@ -90,6 +91,12 @@ def _write_looped(source: Path, path: Path, frames: int) -> None:
 
 def _measured(words: list[str]) -> dict[str, Any]:
     """Run ``pvvae reconstruct``, and return its peak memory, CPU time, PSNR and tiling."""
+    # Linux counts the parent's peak in that of a child, so the parent is a fresh, small process.
+    with get_context("spawn").Pool(1) as pool:
+        return pool.apply(_measured_as_child, (words,))
+
+
+def _measured_as_child(words: list[str]) -> dict[str, Any]:
     command = [sys.executable, "-m", "launchers", "reconstruct", *words]
     with subprocess.Popen(
         command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True

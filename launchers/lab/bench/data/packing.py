@@ -12,6 +12,7 @@ from typing import Any
 
 from launchers.arguments import add_blocks
 from launchers.lab.bench.ratio import Ratio, in_turn
+from launchers.memory_budget import peak_resident
 
 HELP = "packing videos: processes, copying, memory"
 EXAMPLE = """\
@@ -132,7 +133,7 @@ def _pack_small(folder: Path, videos: int) -> int:
     small = encode_videos(folder / "videos", frames=LENGTH, videos=videos, side=SIDE)
     report = pack(small, folder / "shards", frames=1, short_side=SIDE)
     assert sum(side.num_clips for side in report.folders) == LENGTH * videos
-    return resource.getrusage(resource.RUSAGE_SELF).ru_maxrss
+    return peak_resident() // 1024
 
 
 def table(result: Mapping[str, Any]) -> str:

@@ -1,9 +1,11 @@
 import argparse
+from multiprocessing import get_context
 from pathlib import Path
 
 import pytest
 
 from launchers.lab.bench import tiles
+from launchers.memory_budget import peak_resident
 from pvvae.data.video.video import write_video
 from pvvae.errors import ConfigError
 from tests.launchers.squares import FPS, moving_squares
@@ -60,9 +62,17 @@ def test_sizes_are_compared_with_the_default_and_with_controls(tmp_path: Path):
 def test_memory_is_that_of_the_command_s_own_process(vae_run: Path, video: Path, monkeypatch):
     monkeypatch.setattr(tiles, "HEIGHT", 32)
     monkeypatch.setattr(tiles, "WIDTH", 48)
+    ballast = b"x" * 2**30
     found = result(vae_run, video, "--measure", "memory", "--lengths", "6")
-    assert 2**26 < found["runs"]["6 frames"]["peak_bytes"] < found["protocol"]["budget"] == 2**32
+    assert 2**26 < found["runs"]["6 frames"]["peak_bytes"] < len(ballast)
+    assert found["protocol"]["budget"] == 2**32
     assert "nothing shrunk to fit" in tiles.table(found)
+
+
+def test_the_peak_of_a_fresh_process_leaves_out_its_parent_s():
+    ballast = b"x" * 2**28
+    with get_context("spawn").Pool(1) as pool:
+        assert 2**20 < pool.apply(peak_resident) < len(ballast) < peak_resident()
 
 
 def test_speed_is_that_of_even_tiles_beside_the_last_model(vae_run: Path, video: Path):
