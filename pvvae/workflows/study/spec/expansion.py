@@ -68,6 +68,9 @@ DIGITS = 8
 """Hex digits kept of a run's address (config hash). Ours: 1,000 runs collide with chance 1e-4."""
 LONGEST = 48
 """Characters of a label in a folder's name. Ours: a line of `pvvae status` stays readable."""
+UNNAMED_ROWS = (("drop", "batch"), ("ratio", "100%"), ("pad", "Learnable"))
+"""The factors and labels of shipped rows that state a default. Their runs' folders have no label,
+since the rows of 0.8.0 set nothing, and users' scripts may name those folders."""
 _ENGINE_KEYS = tuple(
     f"{engine}.{key}"
     for engine in ("engine", "discriminator_engine")
@@ -370,7 +373,8 @@ class _Expander:
         content = [stage, text, drawn, needs, *(swept or ())]
         address = _digest([*content, *self._code(stage, sets, _digest(content))])
         if address not in self._tasks:
-            labels = {f: v for a in needs.values() for f, v in self._labels[a].items()} | own
+            labels = {f for a in needs.values() for f in self._labels[a]}
+            labels |= {f for f in own if (f, own[f]) not in UNNAMED_ROWS}
             # This arm's values: a run that it builds on may bear another arm's.
             self._labels[address] = {f: arm[f] for f in arm if f in labels}
             folders = {name: str(task.folder) for name, task in needed.items()}
