@@ -171,7 +171,8 @@ def read_with_variables(path: Path, words: Sequence[str]) -> tuple[Study, Stated
     Raises:
         ConfigError: for anything wrong with these. Faults of the data are the recipe's problems.
     """
-    declared = codec.read_yaml(path).get("variables") or ()
+    declared = codec.read_yaml(path).get("variables")
+    declared = declared if isinstance(declared, Mapping) else {}  # decode_study refuses the rest
     pipeline = None
     if PIPELINE in declared:  # its folder may also be given without the variable's name
         named = [word for word in words if "=" not in word or word.startswith(f"{PIPELINE}=")]
@@ -185,7 +186,7 @@ def read_with_variables(path: Path, words: Sequence[str]) -> tuple[Study, Stated
     request = RecipeRequest.read([word for word in words if word not in own])
     typed, keys = request.variables, request.keys
     are_rows_typed = not keys.keys().isdisjoint(("networks", "equal"))
-    given = {**(declared if isinstance(declared, Mapping) else {})}
+    given = dict(declared)
     nested = codec.apply_overrides({}, own).get("variables")
     for name, value in nested.items() if isinstance(nested, Mapping) else ():
         if name in ("size", "videos") and given.get(name) != value and user_wins(name, value):

@@ -159,3 +159,11 @@ def test_lengths_of_clips_and_checkpoints_follow_the_size(ask):
 def test_a_wrong_word_is_refused(ask, word, message):
     with pytest.raises(ConfigError, match=message):
         ask("table7", word)
+
+
+@pytest.mark.parametrize("value", ["1.5", "true", "size", "[size]"])
+def test_variables_that_are_no_mapping_are_refused_in_one_line(value, tmp_path):
+    path = tmp_path / "own.yaml"
+    path.write_text(f"extends: {CONFIGS / 'studies/table6.yaml'}\nvariables: {value}\n")
+    with pytest.raises(ConfigError, match="variables"):
+        read(path, [], seeds=[0], only=None)

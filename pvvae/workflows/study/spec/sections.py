@@ -141,8 +141,9 @@ def _with_design(files: Files, choice: Keys) -> tuple[Files, dict[str, Any] | No
             if former := _former_sections(file, choice, [own for _, own in above]):
                 return [*files[:number], (file, data | former), *above], {}
             changed = _difference(codec.read_yaml(file), codec.read_yaml(design), stated)
-            for key in ("size", "videos"):
-                (changed.get("variables") or {}).pop(key, None)
+            if isinstance(variables := changed.get("variables"), dict):
+                for key in ("size", "videos"):
+                    variables.pop(key, None)
             changed = {
                 k: v for k, v in changed.items() if k not in (*SECTIONS, "plugins", "folder")
             }
