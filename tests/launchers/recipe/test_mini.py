@@ -96,7 +96,7 @@ def test_the_scaling_law_halves_a_width_whose_heads_do_not_divide_the_papers():
 @pytest.mark.matrix
 @pytest.mark.usefixtures("group")
 @pytest.mark.parametrize("network", ["cnn", "vit"])
-def test_a_folder_of_videos_ends_in_a_page_that_opens_with_the_predictive_runs_futures(network):
+def test_a_folder_of_videos_ends_in_a_page_that_opens_with_samples_and_futures(network):
     write_videos(count=4, frames=40)
     words = ["steps=2", "num=4", "sampler.steps=2", "prepare.processes=1"]
     pipeline = paper("videos=videos", "size=mini", *words, network=network)
@@ -108,7 +108,7 @@ def test_a_folder_of_videos_ends_in_a_page_that_opens_with_the_predictive_runs_f
             assert cli.main(command.words) == 0
 
     page = Path(pipeline.result).read_text()
-    assert re.search(r'<section id="(\w+)">', page)[1] == "predictions"
+    assert re.findall(r'<section id="(\w+)">', page)[:2] == ["samples", "predictions"]
     assert "The camera motion is synthetic" in page
     evaluation = pipeline.folder / "evaluate_reconstruction"
     x = to_pixels(np.load(evaluation / "clips/000000_original.npy"))
