@@ -235,10 +235,10 @@ class CNNConfig(WithBottleneck, BackboneConfig):
         shortcuts = next(fitting, most)
         return keys | {"shortcut_channels": None if shortcuts == latent.channels else shortcuts}
 
-    def portable(self) -> "CNNConfig":
+    def portable(self) -> CNNConfig:
         return replace(self, single_frame_taps="last")  # it changes gradients only
 
-    def narrowed(self, source: BackboneConfig) -> "CNNConfig":
+    def narrowed(self, source: BackboneConfig) -> CNNConfig:
         assert isinstance(source, CNNConfig)
         channels, shortcuts = source.latent_channels, source.shortcut_channels
         if self.shortcut_channels != (shortcuts or channels):
@@ -248,7 +248,7 @@ class CNNConfig(WithBottleneck, BackboneConfig):
             )
         return replace(self, latent_channels=channels, shortcut_channels=shortcuts)
 
-    def build(self) -> "CNN":
+    def build(self) -> CNN:
         return CNN(self)
 
 

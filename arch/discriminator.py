@@ -44,7 +44,7 @@ class PatchGAN3DConfig(DiscriminatorConfig):
     """Number of layers that halve height and width; all but the first also halve the number of
     frames."""
 
-    def build(self) -> "PatchGAN3D":
+    def build(self) -> PatchGAN3D:
         return PatchGAN3D(self)
 
 
@@ -59,7 +59,7 @@ class PatchGAN2DConfig(DiscriminatorConfig):
     layers: Annotated[int, Range(1, 16)]
     """Number of layers that halve height and width."""
 
-    def build(self) -> "PatchGAN2D":
+    def build(self) -> PatchGAN2D:
         return PatchGAN2D(self)
 
 

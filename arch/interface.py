@@ -181,12 +181,12 @@ class BackboneConfig(_AnywhereAlias, ABC):
     latent_channels: Channels
     """Number of latent channels, c (64 in the paper, section 3.1)."""
 
-    def portable(self) -> "BackboneConfig":
+    def portable(self) -> BackboneConfig:
         """This config with machine-specific choices, such as a kernel, reset to their defaults."""
         return self
 
     @abstractmethod
-    def build(self) -> "Backbone":
+    def build(self) -> Backbone:
         """Build the network, with random weights from torch's global generator."""
 
     @classmethod
@@ -200,18 +200,18 @@ class BackboneConfig(_AnywhereAlias, ABC):
         """
         return {"latent_channels": latent.channels}
 
-    def narrowed(self, source: "BackboneConfig") -> "BackboneConfig":
+    def narrowed(self, source: BackboneConfig) -> BackboneConfig:
         """The config that ``source`` must equal to be widened to this one; or raise ValueError."""
         return replace(self, latent_channels=source.latent_channels)
 
-    def can_start_from(self, source: "BackboneConfig", *, same_latents: bool) -> bool:
+    def can_start_from(self, source: BackboneConfig, *, same_latents: bool) -> bool:
         """Whether ``init`` may name this other network, whose layers of the same name are copied.
 
         With ``same_latents``, the encoder must compute exactly what that of ``source`` does.
         """
         return False
 
-    def with_windows(self, size: tuple[int, int]) -> "BackboneConfig":
+    def with_windows(self, size: tuple[int, int]) -> BackboneConfig:
         """The config of this network after :meth:`Backbone.use_windows`; or raise ValueError."""
         raise ValueError(f"the backbone {self.name} has no attention in windows; use tiles")
 
@@ -289,14 +289,14 @@ class Backbone(Shareable, ABC):
         """Initial values of some parameters, fitted to batches (B, 3, T, H, W) on the CPU."""
         return {}
 
-    def start_from(self, teacher: "Backbone") -> None:
+    def start_from(self, teacher: Backbone) -> None:
         """Copy the shared layers from a teacher of the same class that differs only in depth."""
         own = self.state_dict()
         shared = {name: value for name, value in teacher.state_dict().items() if name in own}
         if type(teacher) is type(self) and all(v.shape == own[k].shape for k, v in shared.items()):
             self.load_state_dict(shared, strict=False)
 
-    def keep_encoder(self, teacher: "Backbone") -> None:
+    def keep_encoder(self, teacher: Backbone) -> None:
         """Copy the teacher's encoder, which must have the same architecture as this one's."""
         self.encoder.load_state_dict(teacher.encoder.state_dict())
 
@@ -403,7 +403,7 @@ class PeerConfig(ABC):
     weights: str | None = None
     """Location of the trained weights; null means random weights, for measuring speed only."""
 
-    def untrained(self) -> "PeerConfig":
+    def untrained(self) -> PeerConfig:
         """The same network with random weights."""
         return replace(self, weights=None)
 
@@ -449,12 +449,12 @@ class DenoiserConfig(_AnywhereAlias, ABC):
         """The value of ``loss.min_time`` that the network needs if a config sets none."""
         return 0.0
 
-    def portable(self) -> "DenoiserConfig":
+    def portable(self) -> DenoiserConfig:
         """This config with machine-specific choices, such as a kernel, reset to their defaults."""
         return self
 
     @abstractmethod
-    def build(self) -> "Denoiser":
+    def build(self) -> Denoiser:
         """Build the network, with random weights from torch's global generator."""
 
 
@@ -521,7 +521,7 @@ class DiscriminatorConfig(ABC):
     name: ClassVar[str]
 
     @abstractmethod
-    def build(self) -> "Discriminator":
+    def build(self) -> Discriminator:
         """Build the network, with random weights from torch's global generator."""
 
 
@@ -541,7 +541,7 @@ class Discriminator(Network, ABC):
         """Map pixels (B, C, T, H, W) to logits (B, patches); higher means more likely real."""
 
 
-def find_vae(source: str) -> tuple["Source", dict[str, Any]]:
+def find_vae(source: str) -> tuple[Source, dict[str, Any]]:
     """Locate a diffusers VAE and read its config. Training our own networks never needs this."""
     from arch.interop import diffusers_source
 

@@ -34,7 +34,7 @@ class Posterior:
     logvar: Tensor
 
     @classmethod
-    def from_moments(cls, moments: Tensor) -> "Posterior":
+    def from_moments(cls, moments: Tensor) -> Posterior:
         """Split (B, 2c, t, h, w) into mean and log-variance.
 
         The log-variance is clamped to [-30, 20], the range every peer uses (Wan, CogVideoX).

@@ -123,10 +123,10 @@ class LatteConfig(DenoiserConfig):
     def default_min_time(self) -> float:
         return CLEAN_MIN_TIME if self.target == "clean" else 0.0
 
-    def portable(self) -> "LatteConfig":
+    def portable(self) -> LatteConfig:
         return replace(self, attention_backend="auto")
 
-    def build(self) -> "Latte":
+    def build(self) -> Latte:
         return Latte(self)
 
 

@@ -5,9 +5,7 @@ import os
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 from contextvars import ContextVar
-from typing import TypeVar
 
-T = TypeVar("T")
 _FROM_CACHE = ContextVar("from_cache", default=False)
 
 
@@ -36,7 +34,7 @@ def hub_follows_offline(*, always: bool = False) -> Iterator[None]:
         settings["HF_HUB_OFFLINE"] = before
 
 
-def cache_first(load: Callable[[], T]) -> T:
+def cache_first[T](load: Callable[[], T]) -> T:
     """Load as if offline, and ask the hub only if that fails.
 
     Behind a firewall, the hub's clients wait for minutes or crash although the cache has it all.

@@ -35,11 +35,11 @@ class PairedConfig(BackboneConfig):
                 "distil both halves, with stage: predictive"
             )
 
-    def portable(self) -> "PairedConfig":
+    def portable(self) -> PairedConfig:
         encoder = None if self.encoder is None else self.encoder.portable()
         return replace(self, encoder=encoder, decoder=self.decoder.portable())
 
-    def build(self) -> "Paired":
+    def build(self) -> Paired:
         return Paired(self)
 
 

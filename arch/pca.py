@@ -38,7 +38,7 @@ class PCAConfig(BackboneConfig):
         """Number of values in a patch."""
         return 3 * self.stride[0] * self.stride[1] ** 2
 
-    def build(self) -> "PCA":
+    def build(self) -> PCA:
         return PCA(self)
 
 

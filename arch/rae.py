@@ -53,13 +53,13 @@ class RAEConfig(ViTConfig):
         object.__setattr__(self, "revision", revision_of(self.model, self.revision))
 
     @property
-    def projector(self) -> "RAEConfig":
+    def projector(self) -> RAEConfig:
         """This config with the width and the heads of the projector's blocks."""
         head = self.width // self.heads
         heads = max(1, min(self.heads, self.projector_width // head))
         return replace(self, width=heads * head, heads=heads)
 
-    def build(self) -> "RAE":
+    def build(self) -> RAE:
         return RAE(self)
 
 

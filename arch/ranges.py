@@ -9,7 +9,6 @@ to catch typing mistakes, and does not say what a machine can hold.
 
 import dataclasses
 import functools
-import types
 from collections.abc import Iterator, Mapping
 from typing import Annotated, Any, Union, get_args, get_origin, get_type_hints
 
@@ -101,7 +100,7 @@ def numbers(hint: Any, value: Any, path: str = "") -> Iterator[tuple[str, Range,
     if origin is Annotated:
         if isinstance(value, int | float) and not isinstance(value, bool):
             yield path, declared(hint), value
-    elif origin in (Union, types.UnionType):
+    elif origin is Union:
         for option in inner:
             yield from numbers(option, value, path)
     elif origin is tuple and isinstance(value, tuple):

@@ -13,9 +13,7 @@ import sys
 from collections.abc import Callable
 from pathlib import Path
 from types import ModuleType
-from typing import Any, TypeVar
-
-ConfigClassT = TypeVar("ConfigClassT", bound=type[Any])
+from typing import Any
 
 SHIPPED = ("arch.", "pvvae.")
 """The name prefixes of the project's own modules."""
@@ -26,7 +24,7 @@ _members: dict[type[Any], dict[str, type[Any]]] = {}
 """The members that users have registered."""
 
 
-def family_in(package: str) -> Callable[[ConfigClassT], ConfigClassT]:
+def family_in[ConfigClassT: type[Any]](package: str) -> Callable[[ConfigClassT], ConfigClassT]:
     """Class decorator: declare a family, whose members are found in the modules of ``package``."""
 
     def declare(family: ConfigClassT) -> ConfigClassT:
@@ -37,7 +35,9 @@ def family_in(package: str) -> Callable[[ConfigClassT], ConfigClassT]:
     return declare
 
 
-def register(family: type[Any], name: str) -> Callable[[ConfigClassT], ConfigClassT]:
+def register[ConfigClassT: type[Any]](
+    family: type[Any], name: str
+) -> Callable[[ConfigClassT], ConfigClassT]:
     """Class decorator: make ``name`` select this config within ``family``.
 
     Raises:

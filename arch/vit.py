@@ -97,10 +97,10 @@ class ViTConfig(WithBottleneck, BackboneConfig, TrunkConfig):
         time, space = latent.stride
         return super().keys_for_latent(latent, plain) | {"patch": [time, space, space]}
 
-    def portable(self) -> "ViTConfig":
+    def portable(self) -> ViTConfig:
         return replace(self, attention_backend="auto")
 
-    def with_windows(self, size: tuple[int, int]) -> "ViTConfig":
+    def with_windows(self, size: tuple[int, int]) -> ViTConfig:
         return replace(self, spatial_window=size)
 
     def can_start_from(self, source: BackboneConfig, *, same_latents: bool) -> bool:
@@ -111,7 +111,7 @@ class ViTConfig(WithBottleneck, BackboneConfig, TrunkConfig):
         )
         return is_same_kind and vars(source) | free == vars(self) | free
 
-    def build(self) -> "ViT":
+    def build(self) -> ViT:
         return ViT(self)
 
 

@@ -83,7 +83,7 @@ class WanConfig(BackboneConfig):
         levels = len(self.multipliers) - 1
         return Stride(time=2 ** sum(self.time), space=self.patch * 2**levels)
 
-    def build(self) -> "Wan":
+    def build(self) -> Wan:
         return Wan(self)
 
     def check_pretrained(self, folder: Path) -> None:

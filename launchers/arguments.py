@@ -33,7 +33,7 @@ class Parser(argparse.ArgumentParser):
 
 
 def add_command(
-    commands: "Commands",
+    commands: Commands,
     name: str,
     *,
     help: str,

@@ -22,7 +22,7 @@ FRAMES, SHORT_SIDE = 17, 256
 """The default clip length and shorter side, as in section 4.1 and configs/own."""
 
 
-def add_packing_options(command: "Parser", *, held_out: float | None) -> None:
+def add_packing_options(command: Parser, *, held_out: float | None) -> None:
     """Declare source, folder and options of a command that packs.
 
     Options that describe the clips default to None, so that :func:`chosen_clips` can fill them in.
@@ -113,7 +113,7 @@ def add_packing_options(command: "Parser", *, held_out: float | None) -> None:
     )
 
 
-def _add_clip_words(command: "Parser") -> None:
+def _add_clip_words(command: Parser) -> None:
     command.add_argument(
         "--frames", type=number(Length), metavar="N", help=f"length of a clip; default: {FRAMES}"
     )
@@ -197,7 +197,7 @@ class ChosenClips:
             f"for those: {self.larger}"
         )
 
-    def check_size(self, headers: "Sequence[Header]", *, processes: int) -> None:
+    def check_size(self, headers: Sequence[Header], *, processes: int) -> None:
         """Require a choice of size before hours are spent on scaling down large videos.
 
         Raises:

@@ -34,7 +34,7 @@ UNFINISHED = ".reconstructing.mp4"
 Row = dict[str, Any]
 
 
-def network_digest(network: "nn.Module", settings: object) -> str:
+def network_digest(network: nn.Module, settings: object) -> str:
     """A digest of a network's weights, of its ``settings``, and of the code of its plugins."""
     import torch
 

@@ -47,12 +47,12 @@ def height_and_width(word: str) -> tuple[int, int]:
 
 def chosen_tiling(
     arguments: argparse.Namespace,
-    vae: "PredictiveVAE",
-    sizes: "Sizes",
+    vae: PredictiveVAE,
+    sizes: Sizes,
     frame: tuple[int, int],
     *,
     trial: range,
-) -> "Tiling | None":
+) -> Tiling | None:
     """The tiles that the options ask for, or else those that a Transformer needs, with a message.
 
     Args:
@@ -123,7 +123,7 @@ def chosen_tiling(
 
 
 def _can_try(
-    arguments: argparse.Namespace, vae: "PredictiveVAE", frame: tuple[int, int], *, frames: int
+    arguments: argparse.Namespace, vae: PredictiveVAE, frame: tuple[int, int], *, frames: int
 ) -> bool:
     """Whether a clip of whole frames fits into the time of a trial, and into memory."""
     from pvvae.autoencoder.long_video import is_worth_a_trial

@@ -185,7 +185,7 @@ def _number(error: Exception) -> int:
     return int(found[1]) if found else 0
 
 
-def write_array(path: Path, array: "np.ndarray", *, shared: bool = False) -> None:
+def write_array(path: Path, array: np.ndarray, *, shared: bool = False) -> None:
     """Replace a ``.npy`` file atomically; ``shared`` as for :func:`write_atomic`."""
     import numpy as np  # commands that write text start without it
 

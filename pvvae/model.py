@@ -32,7 +32,7 @@ class LatentMask(NamedTuple):
     """Booleans (B, t, h, w). The pad replaces the other latents. None means ``visible``."""
 
     @classmethod
-    def of(cls, dropped: "int | Tensor | LatentMask") -> "LatentMask":
+    def of(cls, dropped: int | Tensor | LatentMask) -> LatentMask:
         """Return a mask unchanged, or turn a number of dropped groups into a mask."""
         return dropped if isinstance(dropped, LatentMask) else cls(dropped)
 

@@ -27,7 +27,7 @@ if TYPE_CHECKING:
 Row = dict[str, Any]
 
 
-def load(folder: str | Path) -> "DataFrame":
+def load(folder: str | Path) -> DataFrame:
     """All runs at or below ``folder``, a row each, whatever state they are in.
 
     Columns are ``run`` (the path below ``folder``), ``stage``, ``state`` (finished, unfinished or
@@ -43,7 +43,7 @@ def load(folder: str | Path) -> "DataFrame":
     return _frame(_run(run, top) for run in runs_below(top))
 
 
-def load_metrics(folder: str | Path) -> "DataFrame":
+def load_metrics(folder: str | Path) -> DataFrame:
     """Every line that the runs at or below ``folder`` logged, in order.
 
     Columns are ``run``, ``stage``, ``kind`` (train, held_out and others), ``step``, one for each
@@ -59,7 +59,7 @@ def load_metrics(folder: str | Path) -> "DataFrame":
 
 def fit_scaling_law(
     table: Any, *, size: str | None = None, data: str, loss: str, run: str | None = None
-) -> "JointLaw":
+) -> JointLaw:
     """Fit loss = floor + a size^-alpha + b data^-beta to runs, which may be from anywhere.
 
     Args:
@@ -146,7 +146,7 @@ def _positive(table: Any, name: str, *, key: str) -> list[float]:
     for row, value in enumerate(_column_of(table, name, key=key)):
         try:
             numbers.append(float(value))
-        except (TypeError, ValueError):
+        except TypeError, ValueError:
             numbers.append(math.nan)
         if not 0 < numbers[-1] < math.inf:
             raise ConfigError(
@@ -225,7 +225,7 @@ def _flat(values: Mapping[str, Any], before: str = "") -> Row:
     return flat
 
 
-def _frame(rows: Iterable[Row]) -> "DataFrame":
+def _frame(rows: Iterable[Row]) -> DataFrame:
     try:
         import polars
     except ImportError:

@@ -89,7 +89,7 @@ def levels_per_unit(array: NDArray[Any], axes: str, *, where: str, float_levels:
     )
 
 
-def check_pixel_range(x: "Tensor", *, where: str) -> None:
+def check_pixel_range(x: Tensor, *, where: str) -> None:
     """Refuse a float tensor that seems to be on the 0-255 scale, since a VAE expects [-1, 1]."""
     import torch
 

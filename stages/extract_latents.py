@@ -214,7 +214,7 @@ class _LatentSplit:
         shard = f"{index.where}/{index.shards[sample.shard].name}"
         return Unusable(key=sample.key, shard=shard, reason=reason, position=latent, instead="")
 
-    def shards(self, size: int) -> list["_Shard"]:
+    def shards(self, size: int) -> list[_Shard]:
         """Divide the split into shards of ``size`` clips."""
         starts = range(0, len(self), size)
         return [

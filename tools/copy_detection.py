@@ -30,13 +30,13 @@ class Video(NamedTuple):
     fields: Frames
 
     @classmethod
-    def of(cls, frames: Iterable[Frames]) -> "Video":
+    def of(cls, frames: Iterable[Frames]) -> Video:
         """From decoded frames."""
         grey = [Image.fromarray(frame).convert("L") for frame in frames]
         sizes = ((SIDE, SIDE), (9, 8))
         return cls(*(np.stack([g.resize(s, Image.Resampling.BOX) for g in grey]) for s in sizes))
 
-    def edited(self, edit: Callable[[Frames], Frames]) -> "Video":
+    def edited(self, edit: Callable[[Frames], Frames]) -> Video:
         """With the same edit at both sizes."""
         return Video(*map(edit, self))
 

@@ -22,7 +22,7 @@ class BrokenRunError(Exception):
 
 
 def until(
-    moment: str, run: Path, process: "subprocess.Popen[bytes]", draw: random.Random, *, start: int
+    moment: str, run: Path, process: subprocess.Popen[bytes], draw: random.Random, *, start: int
 ) -> bool:
     """Wait for the moment to kill a run that starts from a step; False if the process ended first.
 
@@ -56,7 +56,7 @@ def has_logged(run: Path, step: int) -> Callable[[], bool]:
     )
 
 
-def _comes(true: Callable[[], bool], process: "subprocess.Popen[bytes]") -> bool:
+def _comes(true: Callable[[], bool], process: subprocess.Popen[bytes]) -> bool:
     """Wait until something is true; False if the process ended first."""
     deadline = time.monotonic() + PATIENCE
     while not true():
@@ -68,7 +68,7 @@ def _comes(true: Callable[[], bool], process: "subprocess.Popen[bytes]") -> bool
     return process.poll() is None
 
 
-def slay(process: "subprocess.Popen[bytes]", victim: str, draw: random.Random) -> None:
+def slay(process: subprocess.Popen[bytes], victim: str, draw: random.Random) -> None:
     """SIGKILL ``all`` of the run's processes or ``one`` that trains; wait until all are gone.
 
     Raises:

@@ -220,7 +220,7 @@ def _nested(hint: Any) -> Iterator[type[Any]]:
         yield from _nested(part)
 
 
-def _default(field: "dataclasses.Field[Any]") -> str:
+def _default(field: dataclasses.Field[Any]) -> str:
     if field.default is not dataclasses.MISSING:
         value = field.default
     elif field.default_factory is not dataclasses.MISSING:
@@ -253,7 +253,7 @@ def _shown(hint: Any) -> str:
         return _shown(inner[0])
     if origin is typing.Literal:
         return _either(_choices(hint))
-    if origin in (typing.Union, types.UnionType):
+    if origin is typing.Union:
         return _either([word for part in inner for word in _choices(part)])
     if origin is tuple:
         return _listed([_shown(part) for part in inner if part is not ...], any_length=... in inner)

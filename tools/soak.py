@@ -159,7 +159,7 @@ def kill_once(run: Path, shards: Path, *, number: int, seed: int) -> Kill | None
 
 
 @contextlib.contextmanager
-def running(run: Path, shards: Path, log: IO[str]) -> Iterator["subprocess.Popen[bytes]"]:
+def running(run: Path, shards: Path, log: IO[str]) -> Iterator[subprocess.Popen[bytes]]:
     """The command, in the background; it does not outlive this, whatever happens."""
     words = [f"run={run}", f"data.train={shards}", f"data.held_out={shards}", *SETTINGS]
     command = [sys.executable, "-m", "launchers", "train", str(CONFIG), "--processes", "2", *words]

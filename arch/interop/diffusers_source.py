@@ -180,7 +180,7 @@ def _fetch(source: str) -> tuple[Path, str | None]:
 def _read_object(path: Path) -> dict[str, Any]:
     try:
         found = json.loads(path.read_bytes())
-    except (OSError, ValueError, RecursionError):
+    except OSError, ValueError, RecursionError:
         found = None
     if not isinstance(found, dict):
         raise ValueError(f"{path} is no JSON object; download or save it again")

@@ -91,7 +91,7 @@ def sizes_of_file(shapes: Mapping[str, Sequence[int]], *, where: Path) -> dict[s
         }
     except KeyError as error:
         raise ValueError(f"{where}: it lacks {error.args[0]}; name a whole VAE of Wan") from None
-    except (IndexError, ZeroDivisionError):
+    except IndexError, ZeroDivisionError:
         raise ValueError(f"{where}: its shapes are not Wan's; name a whole VAE of Wan") from None
 
 

@@ -93,7 +93,7 @@ class LappedCNNConfig(BackboneConfig):
             )
         )
 
-    def build(self) -> "Lapped":
+    def build(self) -> Lapped:
         return Lapped(self, trunk=None)
 
 
@@ -106,7 +106,7 @@ class LappedViTConfig(LappedCNNConfig, TrunkConfig):
         LappedCNNConfig.__post_init__(self)
         TrunkConfig.__post_init__(self)
 
-    def portable(self) -> "LappedViTConfig":
+    def portable(self) -> LappedViTConfig:
         return replace(self, attention_backend="auto")
 
     def level_blocks(self, level: int, count: int) -> nn.Sequential:
@@ -114,7 +114,7 @@ class LappedViTConfig(LappedCNNConfig, TrunkConfig):
             return super().level_blocks(level, count)
         return nn.Sequential(TransformerBranch(self.gains()[level], config=self, blocks=count))
 
-    def build(self) -> "Lapped":
+    def build(self) -> Lapped:
         return Lapped(self, trunk=self)
 
 

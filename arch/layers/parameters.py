@@ -1,7 +1,5 @@
 """Initialising a layer's weights, and marking those that hold several projections."""
 
-from typing import TypeVar
-
 from torch import Tensor, nn
 
 
@@ -14,10 +12,7 @@ def normal_(weight: Tensor, *, std: float) -> None:
         nn.init.normal_(weight, std=std)
 
 
-LayerT = TypeVar("LayerT", bound=nn.Module)
-
-
-def fused(layer: LayerT, *, parts: int) -> LayerT:
+def fused[LayerT: nn.Module](layer: LayerT, *, parts: int) -> LayerT:
     """Mark a layer's outputs as ``parts`` equal blocks, which Muon treats as separate matrices."""
     vars(layer)["fused_parts"] = parts
     return layer

@@ -208,7 +208,7 @@ def _measure(network: Any) -> Geometry:
     try:
         _decode(network, encoded(1, (space, space)))
         least_cells = 1
-    except (RuntimeError, ValueError):  # a single cell cannot be padded by reflection
+    except RuntimeError, ValueError:  # a single cell cannot be padded by reflection
         least_cells = 2
     key = CAUSAL.get(name)
     causal = _is_for_images(network) or (name in CAUSAL and (key is None or network.config[key]))

@@ -96,7 +96,7 @@ class ExternalConfig(PeerConfig):
         """The configured channels and stride, which :meth:`build` verifies."""
         return LatentFacts(channels=self.latent_channels, stride=Stride(*self.stride))
 
-    def build(self) -> "External":
+    def build(self) -> External:
         """Build the network, and verify the config by passing a small clip through it.
 
         Raises:

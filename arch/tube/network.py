@@ -194,10 +194,10 @@ class TubeConfig(DenoiserConfig):
     def fixed_groups(self) -> int:
         return self.groups
 
-    def portable(self) -> "TubeConfig":
+    def portable(self) -> TubeConfig:
         return replace(self, attention_backend="auto")
 
-    def build(self) -> "Tube":
+    def build(self) -> Tube:
         return Tube(self)
 
 

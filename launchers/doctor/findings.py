@@ -38,7 +38,7 @@ class Wanted:
     """Processes on this node; None is one for each GPU, or one."""
     nodes: int = 1
     """Nodes that run a stage together."""
-    config: "RunConfig | None" = None
+    config: RunConfig | None = None
     """The stage's config, if one was given."""
     workers: int | None = None
     """The number of data workers per process; None if no config was given."""

@@ -70,7 +70,7 @@ def group_quota(folder: Path) -> float | None:
     for each in (folder, *folder.parents):
         try:
             quota, period = (each / "cpu.max").read_text().split()
-        except (OSError, ValueError):  # the root has none, nor has version 1
+        except OSError, ValueError:  # the root has none, nor has version 1
             continue
         if quota != "max":
             found.append(int(quota) / int(period))
@@ -179,7 +179,7 @@ def available() -> int | None:
     try:
         lines = dict(line.split(":", 1) for line in MEMINFO.read_text().splitlines())
         machine = int(lines["MemAvailable"].split()[0]) * 1024
-    except (OSError, KeyError, ValueError):
+    except OSError, KeyError, ValueError:
         return None
     return min([machine, *group_room(group_folder()), *version_1_room()])
 
@@ -198,7 +198,7 @@ def group_room(folder: Path) -> Iterator[int]:
             used = int((each / "memory.current").read_text())
             lines = (each / "memory.stat").read_text().splitlines()
             files = int(dict(line.split() for line in lines)["inactive_file"])
-        except (OSError, KeyError, ValueError):  # "max" is no bound; the root has none of these
+        except OSError, KeyError, ValueError:  # "max" is no bound; the root has none of these
             continue
         yield max(most - used + files, 0)
 

@@ -111,7 +111,7 @@ class StageCommand:
 
     def tuned(
         self, *, processes: int, environment: Mapping[str, str] | None = None
-    ) -> "StageCommand":
+    ) -> StageCommand:
         """The command with the options that were chosen for it, which may take minutes to measure.
 
         Raises:

@@ -46,7 +46,7 @@ class Job:
     config: Any = None
     """The config of a stage. It is None for other commands, or if it cannot be loaded."""
     problem: str = ""
-    preparation: "Preparation | None" = None
+    preparation: Preparation | None = None
     state: State = "new"
     why: str = ""
     advice: str = ""

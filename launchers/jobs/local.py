@@ -90,7 +90,7 @@ def _is_here(host: str) -> bool:
     with socket.socket() as probe:
         try:
             probe.bind((host, 0))
-        except (OSError, UnicodeError):  # the latter for what cannot be a name
+        except OSError, UnicodeError:  # the latter for what cannot be a name
             return False
     return True
 

@@ -4,14 +4,12 @@ import os
 from abc import ABC, abstractmethod
 from collections.abc import Collection, Sequence
 from concurrent.futures import FIRST_COMPLETED, Future, ThreadPoolExecutor, wait
-from typing import Generic, TypeVar
 
 from launchers.jobs.graph import Job
 from pvvae.accelerator import VISIBLE
 from pvvae.run.processes import hold_lifeline
 
 THREADS = "OMP_NUM_THREADS"
-T = TypeVar("T")
 
 
 class Order:
@@ -45,7 +43,7 @@ class Order:
                     self.left.remove(other)
 
 
-class Runner(ABC, Generic[T]):
+class Runner[T](ABC):
     """Starts each job when it is ready. Subclasses run the jobs and handle their failures."""
 
     def __init__(self, jobs: Sequence[Job], *, at_once: int = 1, processes: int = 1) -> None:

@@ -19,7 +19,7 @@ if TYPE_CHECKING:
     from pvvae.workflows.lab.data_sets import Split
 
 
-def add_clips(parser: "Parser", *, out: str, num: int = 1000, shown: bool = True) -> None:
+def add_clips(parser: Parser, *, out: str, num: int = 1000, shown: bool = True) -> None:
     """Declare the options that choose the VAEs, the clips and the output folder.
 
     Args:
@@ -123,7 +123,7 @@ def claim_pages(arguments: argparse.Namespace, what: str, names: Sequence[str]) 
     claim_folder(arguments.out, made_by, names=names, overwrite=arguments.overwrite)
 
 
-def clips_of(arguments: argparse.Namespace, *, part: "Split | None" = None) -> "AnalysedClips":
+def clips_of(arguments: argparse.Namespace, *, part: Split | None = None) -> AnalysedClips:
     """The clips that the command line selects.
 
     Args:
@@ -159,7 +159,7 @@ def clips_of(arguments: argparse.Namespace, *, part: "Split | None" = None) -> "
     )
 
 
-def vaes_of(arguments: argparse.Namespace) -> dict[str, "str | PeerConfig"]:
+def vaes_of(arguments: argparse.Namespace) -> dict[str, str | PeerConfig]:
     """The result of :func:`sources_of`, after checking that each VAE accepts the clips' shape.
 
     Runs are checked from their configs, before clips are drawn and another VAE has worked for
@@ -179,7 +179,7 @@ def vaes_of(arguments: argparse.Namespace) -> dict[str, "str | PeerConfig"]:
     return found
 
 
-def sources_of(runs: Sequence[Path]) -> dict[str, "str | PeerConfig"]:
+def sources_of(runs: Sequence[Path]) -> dict[str, str | PeerConfig]:
     """The run folder or peer config of each RUN argument, by its label on the page.
 
     Raises:

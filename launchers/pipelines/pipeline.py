@@ -207,7 +207,7 @@ def _commands(
     return found
 
 
-def _until(pipeline: "Pipeline", name: str) -> "Pipeline":
+def _until(pipeline: Pipeline, name: str) -> Pipeline:
     """Stop after the named stage, and then only score and report what exists."""
     stages, last, skipped = ends.until(_stages(pipeline.commands), name)
     end = [n for n, one in enumerate(pipeline.commands) if isinstance(one, StageCommand)][last]

@@ -3,7 +3,6 @@
 import dataclasses
 import difflib
 import itertools
-import types
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
@@ -89,11 +88,11 @@ class Stage:
         run = Path(str(self.plain.get("run", ""))).name
         return {self.kind, self.interface.short_name, run, self.label} - {""}
 
-    def with_sets(self, sets: Mapping[str, Any]) -> "Stage":
+    def with_sets(self, sets: Mapping[str, Any]) -> Stage:
         """The stage with further overrides, which are applied after those that it has."""
         return self._with(Change("design", "", sets))
 
-    def _with(self, change: Change) -> "Stage":
+    def _with(self, change: Change) -> Stage:
         if not change.sets:
             return self
         sets: dict[str, Any] = {}
@@ -104,7 +103,7 @@ class Stage:
         kept = {key: value for key, value in self.sets.items() if key not in sets}
         return replace(self, sets=kept | sets, changes=(*self.changes, change))
 
-    def under(self, *changes: Change, on_conflict: Conflict = "yield") -> "Stage":
+    def under(self, *changes: Change, on_conflict: Conflict = "yield") -> Stage:
         """Apply changes in order. This is where the user's values win over ours.
 
         Raises:
@@ -128,7 +127,7 @@ class Stage:
                     stage = stage._with(replace(given, sets={key: found_at(before.plain, key)}))
         return stage
 
-    def _lost_in(self, after: "Stage") -> dict[str, Change]:
+    def _lost_in(self, after: Stage) -> dict[str, Change]:
         if not any(change.author == "user" for change in self.changes):
             return {}
         return {
@@ -284,7 +283,7 @@ def _known_paths(plain: Mapping[str, Any], stage: Stage) -> set[str]:
 def _paths(target: Any, plain: Any, prefix: str) -> Iterator[str]:
     """The paths of all keys within a value of type ``target``."""
     origin, given = get_origin(target), plain if isinstance(plain, Mapping) else {}
-    if origin in (Annotated, Union, types.UnionType):
+    if origin in (Annotated, Union):
         for option in get_args(target)[: 1 if origin is Annotated else None]:
             yield from _paths(option, plain, prefix)
     elif origin is dict:

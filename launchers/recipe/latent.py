@@ -15,7 +15,7 @@ LATENT = "latent"
 NOTATION = re.compile(r"t([1-9]\d{0,5}) ?s([1-9]\d{0,5}) ?c([1-9]\d{0,5})", re.ASCII | re.I)
 
 
-def read_latent(text: object) -> "LatentFacts":
+def read_latent(text: object) -> LatentFacts:
     """The channels and the stride that ``text`` names.
 
     Raises:
@@ -58,7 +58,7 @@ def with_latent(stage: Stage, *, typed: Collection[str]) -> Stage:
     try:
         with said_of(f"{LATENT}={stage.latent}"):
             keys = network.keys_for_latent(latent, plain)
-    except (LookupError, TypeError):
+    except LookupError, TypeError:
         stage.load()  # raises, and names the key that is missing or has the wrong type
         raise
     changed = {f"backbone.{key}": value for key, value in keys.items() if plain.get(key) != value}
@@ -82,7 +82,7 @@ def check_latents(stages: Sequence[Stage]) -> None:
                 latent_grid(backbone, clip=(shape.frames, shape.height, shape.width), where=where)
 
 
-def _backbone(stages: Sequence[Stage], latent: str) -> "Backbone":
+def _backbone(stages: Sequence[Stage], latent: str) -> Backbone:
     """Check that all backbones produce ``latent``, and return the last on the meta device."""
     import torch
 

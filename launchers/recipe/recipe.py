@@ -422,7 +422,7 @@ def _require_a_resolution(
             )
 
 
-def _without_weights(config: "BackboneConfig") -> "Backbone":
+def _without_weights(config: BackboneConfig) -> Backbone:
     import torch  # preparing data imports this module, and starts without torch
 
     with torch.device("meta"):
@@ -481,7 +481,7 @@ class RecipeRequest:
     keys: dict[str, Any]
 
     @classmethod
-    def read(cls, words: Sequence[str], *, also: Sequence[str] = ()) -> "RecipeRequest":
+    def read(cls, words: Sequence[str], *, also: Sequence[str] = ()) -> RecipeRequest:
         """Split ``name=value`` arguments into variables and keys; ``also`` adds variable names."""
         pairs = [word.partition("=") for word in words]
         variables = {

@@ -69,7 +69,7 @@ class Size:
     balls: SizeChanges | None = None
     """What changes with ``videos=toy:balls``."""
 
-    def on_balls(self) -> "Size":
+    def on_balls(self) -> Size:
         """The size as it applies to ``videos=toy:balls``, whose camera never moves."""
         changes = self.balls or SizeChanges()
         networks = codec.merge(self.networks, changes.networks)
@@ -100,7 +100,7 @@ class SizeFiles:
     on_balls: bool = False
 
     @classmethod
-    def read(cls, name: str, *, on_balls: bool = False, adamw: bool = False) -> "SizeFiles":
+    def read(cls, name: str, *, on_balls: bool = False, adamw: bool = False) -> SizeFiles:
         """Read a size as :func:`read_size` does. ``adamw`` takes the overfitting test's variant."""
         path = SIZES / f"{name}.yaml" if name in SHIPPED else find_config(name)
         if not (path.suffix in (".yaml", ".yml") and path.is_file()):

@@ -11,7 +11,7 @@ import sys
 import time
 from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass
-from typing import NamedTuple, TypeVar
+from typing import NamedTuple
 
 from pvvae.errors import ConfigError
 
@@ -23,7 +23,6 @@ TRIES = 20
 than a restart of the controller."""
 PAUSE = 15.0
 """Seconds between those attempts."""
-T = TypeVar("T")
 Fields = dict[str, str]
 """Values by the names that Slurm gives them."""
 UNITS = ("", "K", "M", "G", "T", "P")
@@ -79,7 +78,7 @@ def told(
     return done.stdout
 
 
-def patiently(ask: Callable[[], T]) -> T:
+def patiently[T](ask: Callable[[], T]) -> T:
     """Call ``ask`` until it succeeds, since Slurm's controller may be down for minutes.
 
     Raises:
@@ -94,7 +93,7 @@ def patiently(ask: Callable[[], T]) -> T:
     return ask()
 
 
-def if_known(ask: Callable[[], T], otherwise: T) -> T:
+def if_known[T](ask: Callable[[], T], otherwise: T) -> T:
     """The answer to a question, or ``otherwise`` if there is no Slurm or it does not answer."""
     try:
         return ask()

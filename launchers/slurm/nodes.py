@@ -291,7 +291,7 @@ def _read(path: Path, *, late: bool = False) -> list[dict[str, Any]]:
     """A node's findings; a missing answer is a fault, unless the node was only ``late``."""
     try:
         found = read_json(path)
-    except (ConfigError, json.JSONDecodeError):
+    except ConfigError, json.JSONDecodeError:
         found = None
     if isinstance(found, list):
         return found

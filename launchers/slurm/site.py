@@ -126,7 +126,7 @@ class Limits:
     overrides_partition: bool = False
     """Whether these limits of a job's QOS come before those of the partition's QOS."""
 
-    def before(self, other: "Limits") -> "Limits":
+    def before(self, other: Limits) -> Limits:
         """Merge two sets of limits as Slurm does: ``other`` applies only where these are unset."""
         own = {(cap.scope, cap.resource) for cap in self.caps}
         return Limits(

@@ -33,7 +33,7 @@ class StudyGraph(Graph):
     @classmethod
     def of(
         cls, asked: StudyRequest, *, on_slurm: bool = False, processes: int | None = None
-    ) -> "StudyGraph":
+    ) -> StudyGraph:
         """The graph of the cells that were asked for."""
         return cls(
             path=asked.path,

@@ -66,7 +66,7 @@ class StatedSets:
     """By stage and cell, the rate of an optimizer that replaces another, and a line about it."""
 
     @classmethod
-    def without_variables(cls, study: Study, merged: MergedStudy) -> "StatedSets":
+    def without_variables(cls, study: Study, merged: MergedStudy) -> StatedSets:
         """Those of a study whose stages have only the keys that it states."""
 
         def design(_: Arm, stage: str) -> list[Change]:
@@ -74,7 +74,7 @@ class StatedSets:
 
         return cls(study, merged, study.sets, design)
 
-    def of(self, study: Study) -> "StatedSets":
+    def of(self, study: Study) -> StatedSets:
         """Those of the same study after its laws or sweeps have added cells and stages."""
         return replace(self.without_variables(study, self.merged), rates=self.rates)
 

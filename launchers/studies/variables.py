@@ -358,7 +358,7 @@ def _recipe(
         unchanged = [replace(stage, latent=None) for stage in stages]
         typed = {key: value for key, value in keys.items() if key.endswith(BUCKETS)}
         drafts = apply_recipe(unchanged, size, typed)
-        stages = list(map(_with_frames, stages, drafts.stages, lengths))
+        stages = list(map(_with_frames, stages, drafts.stages, lengths, strict=True))
     recipe = apply_recipe(stages, variables, keys)
     moves = any(v for sets in recipe.sets for k, v in sets.items() if k.endswith("camera_motion"))
     words = recipe.preparations[0] if recipe.preparations else ()

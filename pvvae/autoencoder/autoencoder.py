@@ -264,7 +264,7 @@ class Autoencoder(nn.Module):
 
         return read_latents(Path(path), backbone=self.backbone, config=self._config)
 
-    def video_coder(self) -> "VideoCoder":
+    def video_coder(self) -> VideoCoder:
         """The object behind :meth:`encode_video`, which can also decode one clip at a time."""
         from pvvae.autoencoder.long_video import VideoCoder
 

@@ -44,7 +44,7 @@ class Tiling:
             )
 
     @classmethod
-    def of(cls, size: int | Sequence[int], overlap: int | None, *, stride: int) -> "Tiling":
+    def of(cls, size: int | Sequence[int], overlap: int | None, *, stride: int) -> Tiling:
         """Tiles with the given edge, or height and width. By default they overlap by a quarter.
 
         Raises:
@@ -71,7 +71,7 @@ class Tiling:
             if value % stride:
                 raise ValueError(f"tile {name} must be a multiple of {stride}, got {value}")
 
-    def in_cells(self, stride: int) -> "Tiling":
+    def in_cells(self, stride: int) -> Tiling:
         """The same tiles, measured in latent cells."""
         height, width = self.shape
         return Tiling(size=height // stride, width=width // stride, overlap=self.overlap // stride)

@@ -12,11 +12,10 @@ import difflib
 import functools
 import itertools
 import traceback
-import types
 import typing
 from collections.abc import Iterator, Mapping
 from pathlib import Path
-from typing import Annotated, Any, TypeVar, Union, get_args, get_origin
+from typing import Annotated, Any, Union, get_args, get_origin
 
 from arch import ranges, registry
 from pvvae.config.deepspeed_file import DEEPSPEED_KEY, deepspeed_beside
@@ -65,8 +64,6 @@ def _listed(folder: Path) -> frozenset[str]:
 
 
 # --- Reading, decoding and encoding
-
-ConfigT = TypeVar("ConfigT")
 
 
 MOST_FILES = 100
@@ -130,7 +127,7 @@ def load_plugins(data: Mapping[str, Any]) -> None:
             ) from error
 
 
-def decode(target: type[ConfigT], data: Any, where: str = "") -> ConfigT:
+def decode[ConfigT](target: type[ConfigT], data: Any, where: str = "") -> ConfigT:
     """Build ``target`` (a dataclass, or a registered family) from plain data.
 
     Raises:
@@ -194,7 +191,7 @@ def _value(target: Any, data: Any, where: str) -> Any:
     origin = get_origin(target)
     if origin is Annotated:
         return _number(target, data, where)
-    if origin in (Union, types.UnionType):
+    if origin is Union:
         return _optional(target, data, where)
     if origin is typing.Literal:
         if data not in get_args(target):
@@ -305,7 +302,7 @@ def _scalar(target: Any, data: Any, where: str) -> Any:
     if target is float and not isinstance(data, bool):
         try:  # YAML 1.1 reads 5e-5 as a string, and a whole number may be too large for a float
             return float(data)
-        except (TypeError, ValueError, OverflowError):
+        except TypeError, ValueError, OverflowError:
             pass
     if target is int and isinstance(data, float) and data.is_integer():
         return int(data)

@@ -93,7 +93,7 @@ def _parsed(path: Path) -> DeepSpeedFile:
 
     try:
         settings = json.loads(text, object_pairs_hook=section)
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         settings = _leniently(text, path, section)
     if settings is None:
         raise ConfigError(f"{path}: is empty; save it again")

@@ -12,7 +12,7 @@ from contextvars import ContextVar
 from dataclasses import dataclass, field
 from enum import IntEnum
 from pathlib import Path
-from typing import Any, Literal, TypeVar
+from typing import Any, Literal
 
 import yaml
 
@@ -101,14 +101,13 @@ def typed_changes(sets: Mapping[str, Any]) -> list[Change]:
     ]
 
 
-def since_when(path: str, change: Change) -> "Rules":
+def since_when(path: str, change: Change) -> Rules:
     """Since when the user's value at ``path`` wins. That of a DeepSpeed config did so later."""
     return Rules.V0_8 if path in dotted(change.sets) else Rules.V0_9
 
 
 # --- Pipelines and studies that began under earlier rules
 
-ResultT = TypeVar("ResultT")
 FORMER_RELEASES = tuple(f"0.{minor}." for minor in range(8))
 
 
@@ -185,7 +184,7 @@ def is_from_former_release(stamped: Path, *, rules: Rules | None = None) -> bool
     return False
 
 
-def as_begun(
+def as_begun[ResultT](
     resolve: Callable[[], ResultT],
     has_begun: Callable[[ResultT], bool],
     *,

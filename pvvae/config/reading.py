@@ -100,7 +100,7 @@ def _construct_whole(loader: PlainLoader, node: Any) -> int | str:
         return node.value
     try:
         number: int = loader.construct_yaml_int(node)  # type: ignore[no-untyped-call]
-    except (ValueError, IndexError):
+    except ValueError, IndexError:
         raise _fault(f"{shown(node.value)} is no number", node.start_mark) from None
     if abs(number) >= INT_LIMIT:
         raise _fault(f"{shown(node.value)} is beyond 64 bits", node.start_mark)
@@ -110,7 +110,7 @@ def _construct_whole(loader: PlainLoader, node: Any) -> int | str:
 def _construct_number(loader: PlainLoader, node: Any) -> float:
     try:
         number: float = loader.construct_yaml_float(node)  # type: ignore[no-untyped-call]
-    except (ValueError, IndexError, OverflowError):
+    except ValueError, IndexError, OverflowError:
         raise _fault(f"{shown(node.value)} is no number", node.start_mark) from None
     return number
 

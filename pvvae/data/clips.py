@@ -7,7 +7,7 @@ from copy import copy
 from dataclasses import dataclass, field
 from functools import lru_cache
 from itertools import islice
-from typing import Annotated, TypeVar
+from typing import Annotated
 
 import numpy as np
 import torch
@@ -40,8 +40,6 @@ from pvvae.errors import ConfigError
 from pvvae.run.quarantine import Quarantine, Unusable
 
 # --- Copying batches to the device
-
-T = TypeVar("T")
 
 
 class SentClips:
@@ -77,7 +75,7 @@ def _copying(device: torch.device) -> torch.cuda.Stream:
     return torch.cuda.Stream(device)  # type: ignore[no-untyped-call]
 
 
-def one_ahead(items: Iterable[T]) -> Iterator[T]:
+def one_ahead[T](items: Iterable[T]) -> Iterator[T]:
     """Yield each item only after the next one has been fetched.
 
     An error in fetching an item is raised after all earlier items have been yielded.

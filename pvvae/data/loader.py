@@ -18,7 +18,7 @@ from dataclasses import dataclass, replace
 from itertools import chain
 from multiprocessing import connection, get_context
 from multiprocessing.context import ForkProcess
-from typing import Generic, NamedTuple, TypeVar
+from typing import NamedTuple
 
 import numpy as np
 from numpy.typing import NDArray
@@ -38,7 +38,6 @@ from pvvae.run.signals import leave_signals_to
 
 # --- Worker processes
 
-T = TypeVar("T")
 Note = Callable[[int], None]
 """A callback that is given each sample before it is read, to trace a crash or hang to it."""
 
@@ -60,7 +59,7 @@ class Patience:
     within a minute or two."""
 
 
-class Readers(Generic[T]):
+class Readers[T]:
     """A pool of forked workers that do numbered tasks in any order.
 
     If a worker dies, another one repeats its task. So ``read`` must have no side effects, except
@@ -173,7 +172,7 @@ class Readers(Generic[T]):
         while self._unsent:
             try:
                 self._tasks.send(str(self._unsent[0]).encode())
-            except (BlockingIOError, BrokenPipeError):
+            except BlockingIOError, BrokenPipeError:
                 return  # the socket is full, or all workers have died, which _listen handles
             self._unsent.popleft()
 
@@ -517,7 +516,7 @@ class Batches:
 
     def read_ahead(
         self, first: int, *, workers: int, patience: Patience | None = None
-    ) -> Generator[StoredBatch, None, None]:
+    ) -> Generator[StoredBatch]:
         """All batches from ``first`` on; closing the iterator ends the processes that read.
 
         Raises:

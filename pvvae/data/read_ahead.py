@@ -5,7 +5,6 @@ from collections.abc import Callable, Generator, Sequence
 from contextlib import closing
 from functools import partial
 from math import inf
-from typing import TypeVar
 
 import numpy as np
 
@@ -13,8 +12,6 @@ from pvvae.data.held_out import FixedClips, HeldOutClip
 from pvvae.data.loader import NOTHING, OWN, Note, OwnReads, Patience, Readers
 from pvvae.data.video.video import Frames
 from pvvae.errors import ConfigError
-
-T = TypeVar("T")
 
 AHEAD = 4
 """Clips that are prefetched for each worker. Ours: those of a batch are needed at once."""
@@ -24,14 +21,14 @@ ENDLESS = Patience(ended=inf)
 """No timeout, for clips on which a score depends: a slow disk must not change the set."""
 
 
-def look_ahead(
+def look_ahead[T](
     look: Callable[[int, int], T],
     order: Sequence[int],
     *,
     workers: int,
     name: Callable[[int], str],
     patience: Patience = ENDLESS,
-) -> Generator[T | ConfigError, None, None]:
+) -> Generator[T | ConfigError]:
     """Yield ``look(number, place)`` for each number of ``order``, computed ahead by workers.
 
     A ConfigError is yielded in place of the result. Closing the iterator ends the workers.
@@ -74,7 +71,7 @@ def look_ahead(
         readers.close()
 
 
-def _attempt(find: Callable[[], T]) -> T | ConfigError:
+def _attempt[T](find: Callable[[], T]) -> T | ConfigError:
     try:
         return find()
     except ConfigError as error:
@@ -83,7 +80,7 @@ def _attempt(find: Callable[[], T]) -> T | ConfigError:
 
 def read_ahead(
     clips: FixedClips, order: Sequence[int], *, workers: int, patience: Patience = SOME
-) -> Generator[HeldOutClip | ConfigError, None, None]:
+) -> Generator[HeldOutClip | ConfigError]:
     """Yield the clips numbered in ``order``, prefetched. Closing the iterator ends the workers.
 
     A clip that cannot be read yields its error instead.
@@ -108,9 +105,7 @@ def read_ahead(
             yield problem or clips.with_facts(order[place], stored(place).copy())
 
 
-def read_all(
-    clips: FixedClips, order: Sequence[int], *, workers: int
-) -> Generator[HeldOutClip, None, None]:
+def read_all(clips: FixedClips, order: Sequence[int], *, workers: int) -> Generator[HeldOutClip]:
     """Like :func:`read_ahead`, for callers that need every clip.
 
     Raises:

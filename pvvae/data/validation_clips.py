@@ -3,7 +3,7 @@
 from collections.abc import Callable, Generator, Sequence
 from contextlib import closing
 from statistics import fmean
-from typing import Generic, TypeVar, cast
+from typing import cast
 
 from pvvae import distributed, seeding
 from pvvae.data.held_out import HeldOutClips, say_left_out
@@ -14,7 +14,6 @@ from pvvae.distributed.collectives import alive
 from pvvae.distributed.micro_batches import items_of_sp_group
 from pvvae.errors import ConfigError
 
-T = TypeVar("T")
 TEST = "test_"
 """Prefix of the metrics of the held-out clips that are no validation clips."""
 
@@ -43,7 +42,7 @@ class ValidationSplit:
         """The mean of per-clip values over the test clips, or else over the validation clips."""
         return fmean(self.side(values, test=test))
 
-    def side(self, values: Sequence[T], *, test: bool) -> list[T]:
+    def side[T](self, values: Sequence[T], *, test: bool) -> list[T]:
         """Select from per-clip values those of the test clips, or else of the validation clips."""
         pairs = zip(values, self._validates, strict=True)
         return [value for value, validates in pairs if validates != test]
@@ -54,11 +53,11 @@ def clip_id(key: str, source: str) -> int:
     return seeding.key(0, "clip", key, source)
 
 
-ReadInOrder = Callable[[Sequence[int]], Generator[T | ConfigError, None, None]]
+type ReadInOrder[T] = Callable[[Sequence[int]], Generator[T | ConfigError]]
 """Gives the clips of some numbers one by one, or says why one cannot be read."""
 
 
-class ValidationClips(Generic[T]):
+class ValidationClips[T]:
     """Held-out clips, or their latents, that stay in memory: a damaged one cannot end a run later.
 
     Those that cannot be read are left out on all processes alike.
@@ -116,7 +115,7 @@ class ValidationClips(Generic[T]):
 def frames_of(clips: HeldOutClips, *, workers: int) -> ReadInOrder[Frames]:
     """A reader of the clips' frames with ``workers`` worker processes; 0 reads in this one."""
 
-    def read(order: Sequence[int]) -> Generator[Frames | ConfigError, None, None]:
+    def read(order: Sequence[int]) -> Generator[Frames | ConfigError]:
         with closing(read_ahead(clips, order, workers=workers)) as found:
             for clip in found:
                 yield clip if isinstance(clip, ConfigError) else clip.frames

@@ -12,7 +12,7 @@ import math
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
 from itertools import pairwise
-from typing import Annotated, ClassVar, Literal, TypeVar
+from typing import Annotated, ClassVar, Literal
 
 import torch
 from torch import Tensor
@@ -24,8 +24,6 @@ from pvvae.denoiser.plugins import Flow, SolverConfig, TimesConfig
 from pvvae.errors import ConfigError
 
 # --- Timesteps
-
-Time = TypeVar("Time", float, Tensor)
 
 
 def uniform_times(generator: torch.Generator, n: int) -> Tensor:
@@ -72,7 +70,7 @@ def shift_of(shape: Sequence[int], *, base: Count | None) -> float:
     return math.sqrt(math.prod(shape) / base) if base is not None else 1.0
 
 
-def shifted(time: Time, shift: float) -> Time:
+def shifted[Time: (float, Tensor)](time: Time, shift: float) -> Time:
     """s t / (1 + (s - 1) t) for s = ``shift``. An s above 1 moves times towards noise.
 
     The map is increasing and fixes 0 and 1. The form below keeps 1 exact in floating point.

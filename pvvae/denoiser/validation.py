@@ -161,7 +161,7 @@ class _Measured:
     """The rows of metric plugins."""
 
     @classmethod
-    def joined(cls, parts: Sequence["_Measured"]) -> "_Measured":
+    def joined(cls, parts: Sequence[_Measured]) -> _Measured:
         """The measurements of all parts, in their order."""
         return cls(
             [one for part in parts for one in part.i3d],
@@ -175,7 +175,7 @@ class _Measured:
         found = summarise_scores(self.balls, prefix=prefix)
         return {name: one.value for name, one in found.items() if one.value is not None}
 
-    def distances(self, real: "_Measured") -> dict[str, float]:
+    def distances(self, real: _Measured) -> dict[str, float]:
         """The Fréchet distances from the ``real`` clips."""
         pairs = {"fvd": (real.i3d, self.i3d), "motion_distance": (real.motion, self.motion)}
         return {
@@ -336,7 +336,7 @@ class SampleFVD:
         return clips
 
     @torch.inference_mode()
-    def _known(self, clips: HeldOutClips, block: int) -> "_RealBlock":
+    def _known(self, clips: HeldOutClips, block: int) -> _RealBlock:
         """Read, reconstruct and measure the real clips of a block."""
         found = list(read_ahead(clips, self._indices(block), workers=0))
         problems = [str(clip) for clip in found if isinstance(clip, ConfigError)]

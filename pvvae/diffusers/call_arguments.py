@@ -145,7 +145,7 @@ class Batch:
     @classmethod
     def of(
         cls, lists: dict[str, int], noises: dict[str, int], *, num: int | None, repeats: int
-    ) -> "Batch":
+    ) -> Batch:
         """Infer the batch from the lengths of per-prompt (``lists``) and per-video arguments.
 
         Raises:

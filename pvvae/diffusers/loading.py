@@ -313,7 +313,7 @@ def place(loading: dict[str, Any]) -> torch.device | None:
         alone = device_map[""]
     try:
         return torch.device(alone)
-    except (RuntimeError, TypeError):
+    except RuntimeError, TypeError:
         if isinstance(device_map, Mapping) or device_map in SHARED_OUT:
             why = "needs accelerate; one device alone does not"
         else:

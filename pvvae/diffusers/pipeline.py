@@ -283,7 +283,7 @@ class PVPipeline(DiffusionPipeline):  # type: ignore[misc]
         return output if return_dict else output.to_tuple()
 
     def _prompts(
-        self, model: Sampleable, texts: Sequence[str], negatives: Sequence[str], batch: "Batch"
+        self, model: Sampleable, texts: Sequence[str], negatives: Sequence[str], batch: Batch
     ) -> Prompts | None:
         if not (texts or negatives):
             return None
@@ -316,7 +316,7 @@ class PVPipeline(DiffusionPipeline):  # type: ignore[misc]
         given: Sequence[Given],
         model: Sampleable,
         shape: Sequence[int],
-        batch: "Batch",
+        batch: Batch,
         *,
         known: int,
         from_end: bool,
@@ -342,7 +342,7 @@ class PVPipeline(DiffusionPipeline):  # type: ignore[misc]
 
     def _videos(
         self,
-        generation: "_CalledGeneration",
+        generation: _CalledGeneration,
         begun: Beginnings | None,
         *,
         num: int,

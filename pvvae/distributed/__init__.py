@@ -6,7 +6,6 @@ processes. ``pvvae.engine`` starts the process group and implements ZeRO and seq
 """
 
 from pvvae.distributed.collectives import (
-    T,
     agree,
     barrier,
     device,
@@ -22,7 +21,6 @@ from pvvae.distributed.collectives import (
 )
 
 __all__ = [
-    "T",
     "agree",
     "barrier",
     "device",

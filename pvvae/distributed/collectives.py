@@ -8,16 +8,13 @@ import os
 import sys
 from collections.abc import Callable, Mapping
 from itertools import count
-from typing import TYPE_CHECKING, Any, NoReturn, TypeVar
+from typing import TYPE_CHECKING, Any, NoReturn
 
 from pvvae.errors import ConfigError
 
 if TYPE_CHECKING:
     import torch
     from torch import Tensor
-
-
-T = TypeVar("T")
 
 
 def _group() -> Any:
@@ -43,7 +40,7 @@ def is_main() -> bool:
     return rank() == 0
 
 
-def device() -> "torch.device":
+def device() -> torch.device:
     """The accelerator of this process, or the CPU."""
     import torch
 
@@ -58,7 +55,7 @@ def barrier() -> None:
         group.barrier()
 
 
-def divide_by_sp_size(values: Mapping[str, "Tensor"], *, sp_size: int) -> dict[str, "Tensor"]:
+def divide_by_sp_size(values: Mapping[str, Tensor], *, sp_size: int) -> dict[str, Tensor]:
     """Divide by ``sp_size``, so that a sum over processes counts each micro-batch once.
 
     All processes of a sequence-parallel group hold the same values.
@@ -66,7 +63,7 @@ def divide_by_sp_size(values: Mapping[str, "Tensor"], *, sp_size: int) -> dict[s
     return {name: value / sp_size for name, value in values.items()}
 
 
-def sum_(values: "Tensor") -> "Tensor":
+def sum_(values: Tensor) -> Tensor:
     """Sum over processes, in place."""
     if (group := _group()) and world_size() > 1:
         group.all_reduce(values)
@@ -80,7 +77,7 @@ def agree(ok: bool) -> bool:
     return bool(sum_(torch.full((), 0.0 if ok else 1.0, device=device())).item() == 0)
 
 
-def from_main(make: Callable[[], T]) -> T:
+def from_main[T](make: Callable[[], T]) -> T:
     """Call ``make`` on the main process only, and return its result on every process.
 
     Raises:

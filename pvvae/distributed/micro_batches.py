@@ -7,7 +7,7 @@ is 1, and every process is a group of its own.
 """
 
 from collections.abc import Callable
-from typing import TypeVar, cast
+from typing import cast
 
 from arch.interface import Shareable
 from pvvae import distributed
@@ -91,9 +91,6 @@ def _either(numbers: list[int]) -> str:
     return " or ".join(map(str, numbers))
 
 
-T = TypeVar("T")
-
-
 def items_of_sp_group(count: int, *, sp_size: int) -> list[int]:
     """The indices below ``count`` that :func:`map_over_sp_groups` gives to this group, in order.
 
@@ -106,7 +103,7 @@ def items_of_sp_group(count: int, *, sp_size: int) -> list[int]:
     ]
 
 
-def map_over_sp_groups(count: int, work: Callable[[int], T], *, sp_size: int) -> list[T]:
+def map_over_sp_groups[T](count: int, work: Callable[[int], T], *, sp_size: int) -> list[T]:
     """Compute ``[work(0), ..., work(count - 1)]`` and return it everywhere; a collective call.
 
     ``count`` must be at least 1. Each index goes to one group, all of whose processes call ``work``

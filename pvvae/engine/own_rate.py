@@ -106,5 +106,5 @@ def foreign_rate(plain: Mapping[str, Any], changes: Iterable[Change]) -> Foreign
 def _as_number(rate: Any) -> float | None:
     try:  # YAML reads 8e-3 as text
         return float(rate)
-    except (TypeError, ValueError):
+    except TypeError, ValueError:
         return None

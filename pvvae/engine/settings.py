@@ -73,12 +73,12 @@ class OptimizerConfig:
         check_ranges(self)
 
     def build(
-        self, network: nn.Module, sharding: Sharding, engine: "EngineConfig"
+        self, network: nn.Module, sharding: Sharding, engine: EngineConfig
     ) -> Callable[[Update], None] | None:
         """The function that updates a process's slices; None leaves it to torch's fused AdamW."""
         return None
 
-    def cost(self, network: nn.Module, engine: "EngineConfig", *, processes: int) -> UpdateCost:
+    def cost(self, network: nn.Module, engine: EngineConfig, *, processes: int) -> UpdateCost:
         """The cost of an optimizer step beyond AdamW's, for a network on the meta device."""
         return UpdateCost()
 
@@ -283,7 +283,7 @@ class KernelFlags:
     deterministic: bool = False
 
     @classmethod
-    def of(cls, *configs: EngineConfig) -> "KernelFlags":
+    def of(cls, *configs: EngineConfig) -> KernelFlags:
         """The flags of a training step. Its engines share them, so the stricter setting wins."""
         deterministic = any(config.deterministic for config in configs)
         tf32 = [config.tf32 for config in configs if config.tf32 is not None]
@@ -293,7 +293,7 @@ class KernelFlags:
             deterministic=deterministic,
         )
 
-    def for_metrics(self) -> "KernelFlags":
+    def for_metrics(self) -> KernelFlags:
         """A copy of the flags for computing metrics, with TF32 and cuDNN autotuning off."""
         return replace(self, autotune=False, tf32=False)
 

@@ -372,7 +372,7 @@ class FeatureCache:
         path = self._folder / f"{self._digest(clip)}.safetensors"
         try:
             return load_file(path)[CACHE_TENSOR]
-        except (OSError, SafetensorError):  # absent or damaged: made anew
+        except OSError, SafetensorError:  # absent or damaged: made anew
             features = self._features(clip)
             if can_write(self._folder):  # another user's cache is only read
                 write_atomic(

@@ -40,7 +40,7 @@ def motion_features(clip: Tensor) -> Tensor:
     return torch.cat([_histograms(velocity), _histograms(velocity.diff(dim=0))])[None]
 
 
-def grey_frames(frames: Tensor) -> list["cv2.typing.MatLike"]:
+def grey_frames(frames: Tensor) -> list[cv2.typing.MatLike]:
     """Frames (T, H, W, 3), uint8, in grey at ``SIDE`` x ``SIDE`` pixels."""
     method = cv2.INTER_AREA if min(frames.shape[1:3]) > SIDE else cv2.INTER_CUBIC
     return [
@@ -95,7 +95,7 @@ def movement(clip: Tensor) -> Tensor:
     return torch.tensor(100 * float(np.mean(lengths)) / (SIDE * MOVEMENT_SPAN))
 
 
-def _change(one: "cv2.typing.MatLike", other: "cv2.typing.MatLike") -> NDArray[np.float32]:
+def _change(one: cv2.typing.MatLike, other: cv2.typing.MatLike) -> NDArray[np.float32]:
     """The local size of the difference between two grey frames, without its finest noise."""
     difference = cv2.GaussianBlur(one.astype(np.float32) - other, (0, 0), SMOOTHING)
     return np.asarray(cv2.GaussianBlur(np.abs(difference), (0, 0), SMOOTHING), np.float32)

@@ -213,5 +213,5 @@ def _is_mean(metric: MetricConfig) -> bool:
 def _as_numbers(returned: object) -> Tensor:
     try:
         return torch.as_tensor(returned, dtype=torch.float64).detach().to("cpu", copy=True)
-    except (TypeError, ValueError):
+    except TypeError, ValueError:
         raise ConfigError(f"gave {shown(returned)}; return a number or a tensor") from None

@@ -377,7 +377,7 @@ def holds(path: Path, source: WeightFile) -> bool:
     """Whether a file has the weights of ``source``, in any layout that is read."""
     try:
         return bool(_read_named(path, source=source))
-    except (OSError, ConfigError):
+    except OSError, ConfigError:
         return False
 
 

@@ -246,7 +246,7 @@ def is_boxed_latte(folder: Path) -> bool:
     return (folder / LATTE).is_file()
 
 
-def latte_facts(folder: Path) -> "GeneratorFacts":
+def latte_facts(folder: Path) -> GeneratorFacts:
     """Network, latents and sampler of a box's denoiser.
 
     Raises:

@@ -141,7 +141,7 @@ class PredictionFacts:
     predictor: str | None = None
     """The VAE to use for prediction if this one cannot predict."""
 
-    def portable(self) -> "PredictionFacts":
+    def portable(self) -> PredictionFacts:
         """These facts for an export, which others may read: without this machine's folders."""
         path = Path(self.predictor or "")
         return (

@@ -102,7 +102,7 @@ class TextEncoder:
         self._alone = lru_cache(kept)(self._encode_alone)
 
     @classmethod
-    def open(cls, config: TextConfig, *, device: torch.device | None = None) -> "TextEncoder":
+    def open(cls, config: TextConfig, *, device: torch.device | None = None) -> TextEncoder:
         """Load it on ``device``, or as it is stored. ``model`` may also be a pipeline's folder.
 
         On a GPU it computes in bfloat16: T5 overflows in float16.

@@ -108,7 +108,7 @@ class AutoencoderConfig:
         """Whether this VAE was trained to predict, and which one to use if not."""
         return PredictionFacts(predicts=self.predicts, predictor=self.predictor)
 
-    def with_prediction(self, facts: PredictionFacts) -> "AutoencoderConfig":
+    def with_prediction(self, facts: PredictionFacts) -> AutoencoderConfig:
         """A copy with ``predicts`` and ``predictor`` from ``facts``, without absolute paths."""
         return replace(self, **vars(facts.portable()))
 

@@ -8,7 +8,7 @@ from collections.abc import Iterator
 from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Any, TypeVar, get_args
+from typing import Any, get_args
 
 import torch
 
@@ -32,7 +32,6 @@ from pvvae.run.run import RunConfig
 
 # --- Names of peers
 
-ConfigT = TypeVar("ConfigT")
 
 PEER_CONFIGS = SHIPPED_CONFIGS / "peers"
 YAML = (".yaml", ".yml")
@@ -70,7 +69,7 @@ def peer_names() -> list[str]:
     return sorted(path.stem for path in PEER_CONFIGS.glob("*.yaml"))
 
 
-def with_peers(config: ConfigT) -> ConfigT:
+def with_peers[ConfigT](config: ConfigT) -> ConfigT:
     """A stage's config in which every string that names a peer is replaced by the peer's config.
 
     This applies to all keys, at any depth, that accept a peer. A run thus stores which weights it

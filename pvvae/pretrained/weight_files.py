@@ -39,7 +39,7 @@ class LazyTensors(Mapping[str, Tensor]):
     def __len__(self) -> int:
         return len(self.readers)
 
-    def without_prefix(self, prefix: str) -> "LazyTensors":
+    def without_prefix(self, prefix: str) -> LazyTensors:
         """The same tensors, with ``prefix`` removed from the names that have it."""
         return LazyTensors({k.removeprefix(prefix): read for k, read in self.readers.items()})
 

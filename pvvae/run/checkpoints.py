@@ -151,7 +151,7 @@ class Writer:
         self._error: BaseException | None = None
         self._given_up = threading.Event()
 
-    def __enter__(self) -> "Writer":
+    def __enter__(self) -> Writer:
         """Check at once that the folder can be written.
 
         Raises:

@@ -167,7 +167,7 @@ def step_of(line: str) -> int | None:
     """The step of a line of metrics.jsonl; None if the line is not whole."""
     try:
         return int(json.loads(line)["step"])
-    except (ValueError, TypeError, LookupError, RecursionError, OverflowError):
+    except ValueError, TypeError, LookupError, RecursionError, OverflowError:
         return None  # the last line of a killed run
 
 
@@ -241,7 +241,7 @@ class NewestMetrics:
         return int([*self.lines.values()][-1]["step"]) if self.lines else 0
 
     @classmethod
-    def read(cls, folder: Path) -> "NewestMetrics":
+    def read(cls, folder: Path) -> NewestMetrics:
         """Read a run folder, which may have no metrics yet.
 
         Raises:

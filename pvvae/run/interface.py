@@ -11,11 +11,10 @@ where a run is shown.
 
 from collections.abc import Mapping
 from dataclasses import KW_ONLY, dataclass, field, fields
-from typing import Any, Literal, TypeVar, get_args, get_origin
+from typing import Any, Literal, get_args, get_origin
 
 from arch.registry import file_name
 
-ConfigClassT = TypeVar("ConfigClassT", bound=type[Any])
 Output = Literal[
     "image_vae", "video_vae", "decoder", "latents", "denoiser", "samples",
     "reconstruction_scores", "generation_scores", "continuation_scores", "scores",
@@ -24,7 +23,7 @@ Output = Literal[
 """The kinds of result that a stage can write, in the order in which a pipeline makes them."""
 VAES: tuple[Output, ...] = ("image_vae", "video_vae", "decoder")
 NETWORKS: tuple[Output, ...] = (*VAES, "denoiser")
-DECLARED: dict[str, "Interface"] = {}
+DECLARED: dict[str, Interface] = {}
 """The interfaces of the stages that this process has imported, by stage name."""
 
 
@@ -92,7 +91,7 @@ class Interface:
     def __post_init__(self) -> None:
         _check_choices(self)
 
-    def __call__(self, config: ConfigClassT) -> ConfigClassT:
+    def __call__[ConfigClassT: type[Any]](self, config: ConfigClassT) -> ConfigClassT:
         """Declare this as the interface of the stage that ``config`` configures."""
         needed = {key.partition(".")[0] for key in self.inputs} | {"steps" * self.trains}
         if missing := needed - {"", *(one.name for one in fields(config))}:

@@ -7,7 +7,7 @@ from concurrent.futures import Future, ThreadPoolExecutor
 from dataclasses import asdict
 from functools import cached_property, partial
 from pathlib import Path
-from typing import Generic, NoReturn, TypeVar
+from typing import NoReturn
 
 from safetensors.torch import load_file, save_file
 from torch import Tensor
@@ -20,12 +20,11 @@ from pvvae.run.processes import Stopped, stop_asked
 from pvvae.run.progress import PROGRESS_FILE, ItemProgress, progress
 from pvvae.run.run import Run
 
-T = TypeVar("T")
 NOTE_EVERY = 5.0
 """Seconds between updates of the progress file. Ours: often enough for `pvvae status`."""
 
 
-class ResumableItems(Generic[T]):
+class ResumableItems[T]:
     """Divides items among the processes. Iterating over it yields this process's items.
 
     A process saves each result before it takes the next item, so a killed or stopped run resumes

@@ -8,7 +8,7 @@ from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
 from time import monotonic
-from typing import TextIO, TypeVar
+from typing import TextIO
 
 from tqdm import tqdm
 
@@ -66,7 +66,7 @@ class LogBar(Bar):
         super().close()
 
 
-def progress(title: str, total: int, *, start: int = 0) -> "tqdm[None]":
+def progress(title: str, total: int, *, start: int = 0) -> tqdm[None]:
     """A bar of ``total`` units of which ``start`` are done; silent on other processes.
 
     Without a terminal it prints a line every ten seconds rather than rewriting one.
@@ -140,11 +140,11 @@ class ItemProgress:
         return self.seconds / new if new else None
 
     @classmethod
-    def read(cls, run: Path) -> "ItemProgress | None":
+    def read(cls, run: Path) -> ItemProgress | None:
         """Read a run's progress; None if the file is missing or damaged."""
         try:
             found = cls(**read_object(run / PROGRESS_FILE))  # the codec would import torch
-        except (ConfigError, TypeError):
+        except ConfigError, TypeError:
             return None
         counts = (found.done, found.total, found.begun)
         is_time = type(found.seconds) in (int, float) and 0 <= found.seconds < math.inf
@@ -153,14 +153,13 @@ class ItemProgress:
 
 # --- Bars for loops that are usually short
 
-T = TypeVar("T")
 QUIET = 0.3
 """Seconds that a loop may take without a bar."""
 FEW = 200
 """Loops with fewer items get no bar, so that a slow import at the start does not trigger one."""
 
 
-def tracked(items: Iterable[T], title: str, *, total: int = 0, few: int = FEW) -> Iterator[T]:
+def tracked[T](items: Iterable[T], title: str, *, total: int = 0, few: int = FEW) -> Iterator[T]:
     """Yield the items, with a bar once the loop is slow. Without a total, the bar only counts."""
     total = len(items) if isinstance(items, Sized) else total
     rest, deadline = iter(items), monotonic() + QUIET

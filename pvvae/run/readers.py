@@ -95,7 +95,7 @@ def _made_from(place: Path, digest: str) -> list[Path]:
     try:
         versions = filter(is_run, (place, *replaced_versions(place)))
         return [run for run in versions if digest in {one.digest for one in recorded(run).values()}]
-    except (ConfigError, OSError):  # a colleague's folder may be closed to us
+    except ConfigError, OSError:  # a colleague's folder may be closed to us
         return [place]
 
 
@@ -107,7 +107,7 @@ def is_needed(checkpoint: Path) -> bool:
             or interface_of(peek_config(run), run).output in ("latents", "denoiser")
             for run in readers_of(checkpoint)
         )
-    except (ConfigError, OSError):
+    except ConfigError, OSError:
         return True
 
 

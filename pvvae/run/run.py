@@ -194,7 +194,7 @@ class Run:
             self._release()
             raise
 
-    def __enter__(self) -> "Run":
+    def __enter__(self) -> Run:
         return self
 
     def __exit__(self, *error: object) -> None:

@@ -248,7 +248,7 @@ LAST_WORDS = 2.0
 """Seconds that a stopping process may go on after another has ended, since both may have saved."""
 
 
-def deepspeed_program() -> "Process | None":
+def deepspeed_program() -> Process | None:
     """The ``deepspeed`` command that has started this process on this machine, if there is one."""
     import psutil
 
@@ -268,7 +268,7 @@ class StageStopRequest(StopRequest):
     signals too, and ends this process if another one of the run is gone.
     """
 
-    def __init__(self, *, program: "Process | None", is_silent: bool) -> None:
+    def __init__(self, *, program: Process | None, is_silent: bool) -> None:
         """``program`` is :func:`deepspeed_program`, whose end is a request too."""
         super().__init__(Path(os.environ.get(STOP_FILE_VARIABLE) or os.devnull))
         self._program, self._is_silent, self._others = program, is_silent, _other_ranks()
@@ -348,7 +348,7 @@ def _hear_no_signals_of_forks() -> None:
     os.register_at_fork(after_in_child=lambda: signal.set_wakeup_fd(-1))
 
 
-def _other_ranks() -> "list[Process]":
+def _other_ranks() -> list[Process]:
     """The other processes of this run that the same launcher has started."""
     import psutil
 
@@ -366,7 +366,7 @@ def _other_ranks() -> "list[Process]":
     return found
 
 
-def _are_running(processes: Iterable["Process"]) -> bool:
+def _are_running(processes: Iterable[Process]) -> bool:
     import psutil
 
     try:

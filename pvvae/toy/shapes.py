@@ -105,7 +105,7 @@ class Ball:
     hue: float
 
     @classmethod
-    def from_uniform(cls, numbers: NDArray[np.float64]) -> "Ball":
+    def from_uniform(cls, numbers: NDArray[np.float64]) -> Ball:
         """Build a ball from six numbers in [0, 1]. Uniform ones give the data's distribution."""
         size, x, y, pace, turn, hue = numbers.tolist()
         radius = BALL_RADIUS[0] + size * (BALL_RADIUS[1] - BALL_RADIUS[0])

@@ -84,7 +84,7 @@ class TrainingLog:
         yield
         self.monitor.alive(f"step {step + 1}")
 
-    def add(self, done: int, values: dict[str, Tensor] | None, bar: "tqdm[None]") -> None:
+    def add(self, done: int, values: dict[str, Tensor] | None, bar: tqdm[None]) -> None:
         """Add the values of the latest step, None if it was skipped; a collective call.
 
         Raises:
@@ -147,5 +147,5 @@ def _kl_weight_rose(config: Mapping[str, Any]) -> bool | None:
         own, earlier = config["objective"], read_config(run_of(Path(config["init"])))["objective"]
         new, old = own["weight_kl"], earlier["weight_kl"]
         return bool(new > old or new * earlier["weight_rec"] > old * own["weight_rec"])
-    except (ConfigError, OSError, KeyError, TypeError):
+    except ConfigError, OSError, KeyError, TypeError:
         return None

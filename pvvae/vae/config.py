@@ -111,7 +111,7 @@ class VAETrainingConfig(RunConfig):
     def __post_init__(self) -> None:
         check_ranges(self)
 
-    def with_teacher_loss(self, *, freeze_encoder: bool) -> "VAETrainingConfig":
+    def with_teacher_loss(self, *, freeze_encoder: bool) -> VAETrainingConfig:
         """This config plus a loss on the teacher's latents, if the encoder is being distilled."""
         if self.teacher is None or freeze_encoder:
             return self
@@ -181,7 +181,7 @@ class VAETrainingConfig(RunConfig):
             branch_point(self)
         self.open(processes)
 
-    def open(self, processes: int) -> "OpenedData":
+    def open(self, processes: int) -> OpenedData:
         """Check the config, and open the training and validation data.
 
         Raises:
@@ -196,7 +196,7 @@ class VAETrainingConfig(RunConfig):
                 check_foreign(self.backbone, located(self.init))
         return self.open_data()
 
-    def open_data(self) -> "OpenedData":
+    def open_data(self) -> OpenedData:
         """Open the training and validation data; raises ConfigError if they cannot be used."""
         return OpenedData(
             train=TrainingClips(

@@ -144,7 +144,7 @@ class Perceptual(nn.Module):
         self.compiled: Callable[[Tensor, Tensor, bool], Tensor] | None = None
         """A compiled :meth:`distance`, which is used wherever a gradient is wanted."""
 
-    def train(self, mode: bool = True) -> "Perceptual":
+    def train(self, mode: bool = True) -> Perceptual:
         """Stay in evaluation mode: the heads have dropout."""
         return super().train(False)
 
@@ -221,7 +221,7 @@ class Anchors:
     real: float
     fake: float
 
-    def moved(self, *, real: float, fake: float, decay: float) -> "Anchors":
+    def moved(self, *, real: float, fake: float, decay: float) -> Anchors:
         """The averages after an update with one step's mean logits."""
         keep, take = decay, 1.0 - decay
         return Anchors(keep * self.real + take * real, keep * self.fake + take * fake)

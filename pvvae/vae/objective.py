@@ -369,7 +369,7 @@ class PixelGradients:
     """(2, P): gradients of the pixel losses and of the GAN loss at the last layer's weights, for
     the adaptive weight."""
 
-    def scaled(self, scale: Tensor) -> "PixelGradients":
+    def scaled(self, scale: Tensor) -> PixelGradients:
         """A copy with the GAN's gradient multiplied by ``scale``, which is logged as a loss."""
         gradients = self.gradients | {"gan": scale * self.gradients["gan"]}
         return PixelGradients(gradients, self.losses | {"gan_scale": scale}, self.at_head)

@@ -77,7 +77,7 @@ class TeacherLatentsConfig(LatentLossConfig):
     name: ClassVar[str] = "teacher"
     teacher: str | PeerConfig
 
-    def build(self, latents: LatentFacts) -> "TeacherLatents":
+    def build(self, latents: LatentFacts) -> TeacherLatents:
         return TeacherLatents(load_teacher(self.teacher))
 
 

@@ -102,7 +102,13 @@ def _attend(client, node):
         os._exit(_run(request["words"], node))
     for descriptor in descriptors:
         os.close(descriptor)
-    ended = os.pidfd_open(program)
+    ended, has_ended = os.pipe()
+
+    def watch():
+        os.waitid(os.P_PID, program, os.WEXITED | os.WNOWAIT)
+        os.close(has_ended)
+
+    threading.Thread(target=watch, daemon=True).start()
     with suppress(OSError):
         while ended not in select.select([client, ended], [], [])[0]:
             os.kill(program, (client.recv(1) or [signal.SIGKILL])[0])

@@ -25,7 +25,7 @@ class PacedConfig(ToyConfig):
     slow: str
     """A file."""
 
-    def build(self) -> "Paced":
+    def build(self) -> Paced:
         return Paced(self)
 
 

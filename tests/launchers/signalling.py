@@ -17,7 +17,7 @@ class SignallingConfig(BackboneConfig):
     signal: int
     clip: int
 
-    def build(self) -> "Signalling":
+    def build(self) -> Signalling:
         return Signalling(self)
 
 

@@ -24,7 +24,7 @@ CELL = "b c (t p) (h q) (w r)"
 class ToyConfig(BackboneConfig):
     """One number for each channel and latent cell: nothing else to choose."""
 
-    def build(self) -> "Toy":
+    def build(self) -> Toy:
         return Toy(self)
 
 
@@ -62,7 +62,7 @@ class Toy(Backbone):
 class ToyDenoiserConfig(DenoiserConfig):
     """Nothing to choose."""
 
-    def build(self) -> "ToyDenoiser":
+    def build(self) -> ToyDenoiser:
         return ToyDenoiser(self)
 
 

@@ -49,7 +49,7 @@ def python_names() -> dict[str, Any]:
     for module, name in public_names():
         try:
             value = getattr(importlib.import_module(module), name)
-        except (ImportError, AttributeError):
+        except ImportError, AttributeError:
             continue
         found[f"{module}.{name}"] = _parameters(value)
         for base in value.__mro__ if inspect.isclass(value) else ():

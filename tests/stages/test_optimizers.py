@@ -49,7 +49,9 @@ def test_every_stage_trains_with_muon_and_resumes_exactly(stage, words, whole, s
     assert_same(resumed_copy(stage, shards, whole, run, [*MUON, *words]), run)
     if stage == "decoder_finetune":
         before, after = (load_vae(one).backbone for one in (whole / "predictive", run))
-        assert all(map(torch.equal, before.encoder.parameters(), after.encoder.parameters()))
+        assert all(
+            map(torch.equal, before.encoder.parameters(), after.encoder.parameters(), strict=True)
+        )
         assert not torch.equal(before.decoder.embed.weight, after.decoder.embed.weight)
 
 

@@ -261,7 +261,7 @@ class Generator(torch.Generator):
 
     device = HOST
 
-    def __new__(cls, device: Any = HOST) -> "Generator":
+    def __new__(cls, device: Any = HOST) -> Generator:
         return super().__new__(cls)
 
     def __init__(self, device: Any = HOST) -> None:
@@ -344,7 +344,7 @@ class _Queue:
     __init__ = record = wait = wait_event = wait_stream = _returning(None)
     query, elapsed_time = staticmethod(_arrive), _returning(1.0)
 
-    def record_event(self) -> "_Queue":
+    def record_event(self) -> _Queue:
         return self
 
     def synchronize(self) -> None:

@@ -56,7 +56,7 @@ class Images:
                     Image.fromarray(pixels).convert("L" if mode == "I;16" else mode).convert(
                         mode
                     ).save(file, form)
-                except (OSError, ValueError):
+                except OSError, ValueError:
                     continue  # a format without this mode
                 self._whole.append((form, file.getvalue()))
 

@@ -44,7 +44,7 @@ def _collect(value: Any, places: list[tuple[Any, Any]]) -> None:
 def _spoil(draw: random.Random, holder: Any, key: Any) -> None:
     try:
         value = holder[key]
-    except (KeyError, IndexError):
+    except KeyError, IndexError:
         return  # spoilt before
     way = draw.randrange(6)
     if way == 0:

@@ -11,7 +11,7 @@ from dataclasses import dataclass
 from functools import cache, lru_cache
 from pathlib import Path
 from types import ModuleType
-from typing import Any, Literal, Protocol, TypeVar
+from typing import Any, Literal, Protocol
 
 import torch
 import torch.nn.functional as F
@@ -40,7 +40,7 @@ class Call:
     learns: bool
 
     @classmethod
-    def on(cls, device: torch.device, dtype: torch.dtype, head_dim: int, *, learns: bool) -> "Call":
+    def on(cls, device: torch.device, dtype: torch.dtype, head_dim: int, *, learns: bool) -> Call:
         return cls(device.type, capability(device), dtype, head_dim, learns)
 
 
@@ -59,10 +59,8 @@ def capability(device: torch.device) -> tuple[int, int] | None:
 
 # --- Optional packages
 
-Function = TypeVar("Function", bound=Callable[..., Any])
 
-
-def constant(function: Function) -> Function:
+def constant[Function: Callable[..., Any]](function: Function) -> Function:
     """Let torch.compile call ``function`` once and keep its result, instead of tracing it.
 
     This is all that ``torch.compiler.assume_constant_result`` does, but that imports the compiler:

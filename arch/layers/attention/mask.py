@@ -38,7 +38,7 @@ class IntervalMask:
         window: int | None,
         before: int = 0,
         queries: int | None = None,
-    ) -> "IntervalMask":
+    ) -> IntervalMask:
         """Build a mask in which each group of tokens attends to itself and to earlier groups.
 
         Args:
@@ -56,7 +56,7 @@ class IntervalMask:
         return cls(runs, keys=ends[-1])
 
     @classmethod
-    def packed(cls, clips: Iterable["IntervalMask"]) -> "IntervalMask":
+    def packed(cls, clips: Iterable[IntervalMask]) -> IntervalMask:
         """Join the masks of clips packed into one sequence, so that no clip attends to another."""
         runs, keys = [], 0
         for clip in clips:
@@ -145,7 +145,7 @@ class PrefixMask:
     """Boolean (B, 1, 1, keys): True where a query may look."""
 
     @classmethod
-    def of(cls, seen: Tensor, *, keys: int) -> "PrefixMask":
+    def of(cls, seen: Tensor, *, keys: int) -> PrefixMask:
         """Let each clip see its first ``seen`` keys; the mask is written once, for all layers."""
         index = torch.arange(keys, device=seen.device)
         return cls(seen, (index < seen[:, None])[:, None, None])

@@ -32,7 +32,7 @@ class Windows:
     """(h * w,): each token's place among the queries of that window."""
 
     @classmethod
-    def of(cls, frame: tuple[int, int], size: tuple[int, int], device: torch.device) -> "Windows":
+    def of(cls, frame: tuple[int, int], size: tuple[int, int], device: torch.device) -> Windows:
         """Cover a ``frame`` with windows of ``size``. Both are a height and a width in tokens."""
         rows, columns = (_along(*pair, device) for pair in zip(frame, size, strict=True))
         across, side = columns.queries.shape

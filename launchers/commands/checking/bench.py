@@ -54,7 +54,7 @@ BENCHES: dict[str, Bench] = {
 }
 
 
-def add(commands: "Commands") -> None:
+def add(commands: Commands) -> None:
     """Declare the command, with a subcommand for each benchmark."""
     bench = add_command(commands, "bench", help="run speed and memory benchmarks", run=lambda _: 0)
     inner = bench.add_subparsers(required=True, metavar="BENCH", parser_class=type(bench))

@@ -45,7 +45,7 @@ MADE_BY = "pvvae doctor --pages"
 """Marks the folder of ``--pages`` as this command's, so that it may write there again."""
 
 
-def add(commands: "Commands") -> None:
+def add(commands: Commands) -> None:
     """Declare the command."""
     doctor = add_command(
         commands,
@@ -191,7 +191,7 @@ def _doctor(arguments: argparse.Namespace) -> int:
     return 0 if is_right(findings) else 1
 
 
-def _site_rules() -> Iterator["Finding"]:
+def _site_rules() -> Iterator[Finding]:
     """Yield each Slurm partition's rules, except in a job, where every node would query Slurm."""
     from launchers.doctor.findings import Finding
     from launchers.slurm.site import describe_site
@@ -257,7 +257,7 @@ def _accelerator(arguments: argparse.Namespace) -> int:
     return 1 if any(found and found.state == "fail" for found in results.values()) else 0
 
 
-def _wanted(arguments: argparse.Namespace) -> "Wanted":
+def _wanted(arguments: argparse.Namespace) -> Wanted:
     from dataclasses import replace
 
     from launchers.doctor.findings import RUNS, Wanted

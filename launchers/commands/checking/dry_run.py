@@ -25,7 +25,7 @@ and time, see `pvvae plan`.
 """
 
 
-def add(commands: "Commands") -> None:
+def add(commands: Commands) -> None:
     """Declare the command."""
     dry = add_command(
         commands,

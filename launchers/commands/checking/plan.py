@@ -50,7 +50,7 @@ use its times. On Slurm: sbatch --nodes=2 --gpus-per-node=8 launchers/slurm.sbat
 """
 
 
-def add(commands: "Commands") -> None:
+def add(commands: Commands) -> None:
     """Declare the command."""
     plan = add_command(
         commands,
@@ -170,7 +170,7 @@ def _measure(arguments: argparse.Namespace, config: object) -> int:
     return 0
 
 
-def _check_on_cpus(command: "StageCommand") -> None:
+def _check_on_cpus(command: StageCommand) -> None:
     """Warn that CPUs will be timed, as on a login node, and refuse a stage that exceeds memory.
 
     A GPU that runs out of memory raises an error. Here the kernel would kill the trial after
@@ -243,7 +243,7 @@ def _fitted(page: str) -> str:
     return "\n".join(fitted(line, state="NO", below=INDENT) for line in page.splitlines())
 
 
-def _machines(arguments: argparse.Namespace, config: object) -> "Machines":
+def _machines(arguments: argparse.Namespace, config: object) -> Machines:
     fraction = FRACTION if arguments.fraction is None else arguments.fraction
     from pvvae.training.monitoring.gpus import device_named
     from pvvae.workflows.plan.loader import Cpus

@@ -26,7 +26,7 @@ The weights of other projects' VAEs are named in their configs.
 """
 
 
-def add(commands: "Commands") -> None:
+def add(commands: Commands) -> None:
     """Declare the command."""
     weights = add_command(
         commands,
@@ -79,7 +79,7 @@ def _fetch_all(folder: Path) -> None:
         raise ConfigError(f"{failed[first]}{more}")
 
 
-def _facts(source: "WeightFile | Download", cache: Path) -> dict[str, Any]:
+def _facts(source: WeightFile | Download, cache: Path) -> dict[str, Any]:
     """The state, source and licence of a weight file. A wrong checksum is not ``present``."""
     from pvvae.config.reading import file_digest
     from pvvae.metrics.weight_catalog import WeightFile

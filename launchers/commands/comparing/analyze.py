@@ -76,7 +76,7 @@ examples:
 """
 
 
-def add(commands: "Commands") -> None:
+def add(commands: Commands) -> None:
     """Declare the command, with a subcommand for each analysis."""
     analyze = add_command(
         commands,

@@ -23,7 +23,7 @@ the message says what differs. --anyway prints them with marks.
 """
 
 
-def add(commands: "Commands") -> None:
+def add(commands: Commands) -> None:
     """Declare the command."""
     compare = add_command(
         commands,

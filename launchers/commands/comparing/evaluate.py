@@ -23,7 +23,7 @@ if TYPE_CHECKING:
     from launchers.tables.plan import TablePlan
 
 
-def show_plan(plan: "TablePlan", *, commands: bool) -> None:
+def show_plan(plan: TablePlan, *, commands: bool) -> None:
     """Print the table's title, each row's missing inputs and, optionally, the commands to run."""
     from launchers.jobs.command import typed
 
@@ -73,7 +73,7 @@ here, packaged real clips stand in for it, and the title says so.
 EXAMPLE = "example:\n  pvvae evaluate reconstruction configs/tables/table2.yaml --dry-run\n"
 
 
-def add(commands: "Commands") -> None:
+def add(commands: Commands) -> None:
     """Declare the command, with a subcommand for each table."""
     evaluate = add_command(
         commands,

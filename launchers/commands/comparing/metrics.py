@@ -37,7 +37,7 @@ command, run it again.
 """
 
 
-def add(commands: "Commands") -> None:
+def add(commands: Commands) -> None:
     """Declare the command."""
     metrics = add_command(
         commands,

@@ -29,7 +29,7 @@ if TYPE_CHECKING:
 WRITTEN = ["index.html", "analysis.json", "results.json", "table.md", "table.tex"]
 
 
-def add_trained(commands: "Commands", name: str, *, help: str, more: str, run: RunCommand) -> None:
+def add_trained(commands: Commands, name: str, *, help: str, more: str, run: RunCommand) -> None:
     """Declare the subcommand of a probe that trains a head on frozen features."""
     probe = add_command(
         commands,
@@ -108,7 +108,7 @@ def add_trained(commands: "Commands", name: str, *, help: str, more: str, run: R
     add_shown(probe)
 
 
-def add_shown(probe: "Parser") -> None:
+def add_shown(probe: Parser) -> None:
     """Add ``--shown``, the number of clips that the report displays."""
     probe.add_argument(
         "--shown", type=number(Number), default=6, metavar="N", help="clips on the page; default: 6"
@@ -124,7 +124,7 @@ def claim_probe(arguments: argparse.Namespace) -> None:
     claim_pages(arguments, f"probe {arguments.probe}", WRITTEN)
 
 
-def probed_sources(arguments: argparse.Namespace) -> "list[list[FeatureSource]]":
+def probed_sources(arguments: argparse.Namespace) -> list[list[FeatureSource]]:
     """The feature sources of each RUN, followed by raw pixels if ``--pixels`` is given.
 
     Raises:
@@ -148,7 +148,7 @@ def probed_sources(arguments: argparse.Namespace) -> "list[list[FeatureSource]]"
     return [*found, *([pixels] if pixels else [])]
 
 
-def question_of(arguments: argparse.Namespace, task: "ProbeTask") -> "ProbeQuestion":
+def question_of(arguments: argparse.Namespace, task: ProbeTask) -> ProbeQuestion:
     """The probe's task, its training and test clips, and the settings of its head.
 
     Raises:
@@ -174,7 +174,7 @@ def question_of(arguments: argparse.Namespace, task: "ProbeTask") -> "ProbeQuest
     )
 
 
-def write_results(found: "Sequence[Results]", out: Path) -> None:
+def write_results(found: Sequence[Results], out: Path) -> None:
     """Write OUT/results.json, which studies read, if only one network was probed.
 
     Raises:
@@ -186,9 +186,7 @@ def write_results(found: "Sequence[Results]", out: Path) -> None:
         found[0].write(out / FILE)
 
 
-def report(
-    sources: "Sequence[Sequence[FeatureSource]]", question: "ProbeQuestion", out: Path
-) -> int:
+def report(sources: Sequence[Sequence[FeatureSource]], question: ProbeQuestion, out: Path) -> int:
     """Train and test the probes, write their page and tables, and print the page's path.
 
     Raises:
@@ -282,7 +280,7 @@ examples:
 """
 
 
-def add(commands: "Commands") -> None:
+def add(commands: Commands) -> None:
     """Declare the command, with a subcommand for each probe."""
     probe = add_command(
         commands,

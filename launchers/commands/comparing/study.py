@@ -53,7 +53,7 @@ runs these rows again (--seeds and --only limit which ones), --accept keeps them
 """
 
 
-def add(commands: "Commands") -> None:
+def add(commands: Commands) -> None:
     """Declare the command."""
     study = add_command(
         commands,
@@ -278,7 +278,7 @@ def _study(arguments: argparse.Namespace) -> int:
     return _study(arguments) if asked.is_measuring and status == 0 else status
 
 
-def _dry_run(asked: "StudyRequest", arguments: argparse.Namespace, warnings: list[str]) -> int:
+def _dry_run(asked: StudyRequest, arguments: argparse.Namespace, warnings: list[str]) -> int:
     """Print the plan, the table of jobs and the warnings, and last the cost.
 
     With ``--slurm``, these are the comments of a script whose one command submits the study.
@@ -350,7 +350,7 @@ def _warn(lines: list[str], file: TextIO) -> None:
         print(f"warning: {line}", file=file)
 
 
-def _without_stored(asked: "StudyRequest", file: TextIO) -> "StudyRequest":
+def _without_stored(asked: StudyRequest, file: TextIO) -> StudyRequest:
     """Drop from the request the cells that have a stored outcome but whose runs are missing."""
     from dataclasses import replace
 
@@ -369,7 +369,7 @@ def _without_stored(asked: "StudyRequest", file: TextIO) -> "StudyRequest":
     return replace(asked, expansion=replace(asked.expansion, cells=cells))
 
 
-def _examine(asked: "StudyRequest", arguments: argparse.Namespace) -> str:
+def _examine(asked: StudyRequest, arguments: argparse.Namespace) -> str:
     """Check the study's jobs; then submit them or get them ready, unless this is a dry run.
 
     Returns a line on their GPU-hours, if they would get GPUs from Slurm.
@@ -397,7 +397,7 @@ def _examine(asked: "StudyRequest", arguments: argparse.Namespace) -> str:
     return cost
 
 
-def _shortcomings(asked: "StudyRequest", *, pilot: bool) -> list[str]:
+def _shortcomings(asked: StudyRequest, *, pilot: bool) -> list[str]:
     """List the reasons why the study's design cannot answer its questions.
 
     Raises:
@@ -415,7 +415,7 @@ def _shortcomings(asked: "StudyRequest", *, pilot: bool) -> list[str]:
     return found
 
 
-def _fresh(asked: "StudyRequest", arguments: argparse.Namespace) -> "StudyRequest":
+def _fresh(asked: StudyRequest, arguments: argparse.Namespace) -> StudyRequest:
     """The study without the stale cells that ``--accept`` keeps.
 
     Raises:
@@ -440,7 +440,7 @@ def _fresh(asked: "StudyRequest", arguments: argparse.Namespace) -> "StudyReques
     return replace(asked, expansion=replace(asked.expansion, cells=cells))
 
 
-def _run(fresh: "StudyRequest", asked: "StudyRequest", arguments: argparse.Namespace) -> int:
+def _run(fresh: StudyRequest, asked: StudyRequest, arguments: argparse.Namespace) -> int:
     from launchers.jobs.local import check_machines
     from launchers.studies.local import run_study
 
@@ -453,7 +453,7 @@ def _run(fresh: "StudyRequest", asked: "StudyRequest", arguments: argparse.Names
     return status
 
 
-def _report(asked: "StudyRequest", *, mark: bool = False, out: Path | None = None) -> int:
+def _report(asked: StudyRequest, *, mark: bool = False, out: Path | None = None) -> int:
     """Write the outcomes of runs that have ended, and the page.
 
     Stale outcomes are marked as such on the page, and with ``mark`` also on disk. With ``out``,

@@ -50,7 +50,7 @@ RUNNABLE = re.compile(rf"^({'|'.join(GIVEN_TO)}):", re.MULTILINE)
 study (see ``GIVEN_TO``). Config fragments have none."""
 
 
-def add(commands: "Commands") -> None:
+def add(commands: Commands) -> None:
     """Declare the command."""
     configs = add_command(
         commands,

@@ -54,7 +54,7 @@ MP4 files once, before the first run, and training takes only clips that fit.
 """
 
 
-def add(commands: "Commands") -> None:
+def add(commands: Commands) -> None:
     """Declare ``pvvae data`` and its subcommands."""
     data = add_command(
         commands,
@@ -136,7 +136,7 @@ def add(commands: "Commands") -> None:
     )
 
 
-def add_subset(commands: "Commands") -> None:
+def add_subset(commands: Commands) -> None:
     """Declare ``pvvae data subset``, which takes nested random subsets of a data set."""
     subset = add_command(
         commands,
@@ -225,7 +225,7 @@ def _list(arguments: argparse.Namespace) -> int:
     return 0
 
 
-def _contents(index: "ShardIndex") -> list[str]:
+def _contents(index: ShardIndex) -> list[str]:
     """Lines that summarize a data set: its size, clip shapes, classes and rejected files."""
     import numpy as np
 

@@ -37,7 +37,7 @@ With a run or a config, it opens with the stage's clips: their crops, flips and 
 """
 
 
-def add(commands: "Commands") -> None:
+def add(commands: Commands) -> None:
     """Declare the command."""
     inspect = add_command(
         commands,
@@ -142,7 +142,7 @@ def _stage_and_shards(arguments: argparse.Namespace) -> tuple[Any, Path | str]:
     return config, path_in_run(run, train) if run and not is_remote(train) else train
 
 
-def _fed(config: Any, shown: "ShardIndex") -> "list[Section]":
+def _fed(config: Any, shown: ShardIndex) -> list[Section]:
     """The section with the clips that the stage takes from the inspected data, if it can."""
     from pvvae.workflows.report.fed_clips import SHOWN, FedClip, fed_section, training_clips
 
@@ -170,7 +170,7 @@ def _place(folder: Path | str) -> str:
     return str(folder).rstrip("/") if is_remote(folder) else str(Path(folder).resolve())
 
 
-def _priced(config: "VAETrainingConfig") -> "tuple[DataConfig, list[PricedBucket], str]":
+def _priced(config: VAETrainingConfig) -> tuple[DataConfig, list[PricedBucket], str]:
     """A config's data section, its buckets with their FLOPs, and a sentence on load balance."""
     from pvvae.workflows.plan.compute import micro_batch_flops
     from pvvae.workflows.plan.stage import stage_of
@@ -186,7 +186,7 @@ def _priced(config: "VAETrainingConfig") -> "tuple[DataConfig, list[PricedBucket
     return config.data, buckets, _balance(stage, flops) if stage.micro_batches > 1 else ""
 
 
-def _balance(stage: "Stage", flops: "list[MicroBatchFlops]") -> str:
+def _balance(stage: Stage, flops: list[MicroBatchFlops]) -> str:
     """A sentence on the load balance if each sequence-parallel group has one micro-batch."""
     from pvvae.workflows.plan.compute import step_flops
     from pvvae.workflows.report.data_set import balance
@@ -199,7 +199,7 @@ def _balance(stage: "Stage", flops: "list[MicroBatchFlops]") -> str:
     return balance(own, one_bucket=one_bucket)
 
 
-def _mixed(data: "DataConfig", shown: "ShardIndex") -> "list[tuple[MoreData, ShardIndex]]":
+def _mixed(data: DataConfig, shown: ShardIndex) -> list[tuple[MoreData, ShardIndex]]:
     """The config's training folders, each with its index. The inspected data set ``shown`` replaces
     ``data.train``, unless it is already one of the folders.
 

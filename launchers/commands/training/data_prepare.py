@@ -80,7 +80,7 @@ and without held-out videos the shards are in OUT itself.
 {RULES}"""
 
 
-def add(commands: "Commands") -> None:
+def add(commands: Commands) -> None:
     """Declare ``pvvae data prepare`` and ``pvvae data pack``."""
     prepare = add_command(
         commands,
@@ -173,11 +173,11 @@ def _run(arguments: argparse.Namespace) -> int:
     processes = arguments.processes or visible_cores()
     begun = arguments.out.is_dir() and any(arguments.out.iterdir())  # its clips have a size
 
-    def check(headers: "Sequence[Header]") -> None:
+    def check(headers: Sequence[Header]) -> None:
         if not begun:
             clips.check_size(headers, processes=processes)
 
-    def announce(forecast: "Forecast") -> None:
+    def announce(forecast: Forecast) -> None:
         for line in forecast.lines(arguments.out):
             say(line)
 
@@ -226,7 +226,7 @@ def _run(arguments: argparse.Namespace) -> int:
 
 
 def pack_with_progress(
-    work: "Callable[[Callable[[int, int], None]], PackReport]", *, notice: str = ""
+    work: Callable[[Callable[[int, int], None]], PackReport], *, notice: str = ""
 ) -> int:
     """Pack with a progress bar, and print what was packed and what was not.
 

@@ -30,7 +30,7 @@ pipeline or study with videos=toy:balls runs this command itself.
 """
 
 
-def add_shapes(commands: "Commands") -> None:
+def add_shapes(commands: Commands) -> None:
     """Declare ``pvvae data shapes``, whose simple clips a small Latte learns quickly."""
     shapes = add_command(
         commands,
@@ -121,7 +121,7 @@ Shards that are there are never replaced: a folder with other scenes is refused 
 """
 
 
-def add_scenes(commands: "Commands") -> None:
+def add_scenes(commands: Commands) -> None:
     """Declare ``pvvae data scenes``, whose videos have exact ground truth."""
     scenes = add_command(
         commands,

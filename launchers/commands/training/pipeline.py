@@ -83,7 +83,7 @@ status` shows the progress.
 """
 
 
-def add(commands: "Commands") -> None:
+def add(commands: Commands) -> None:
     """Declare the command."""
     pipeline = add_command(
         commands,
@@ -155,7 +155,7 @@ def _pipeline(arguments: argparse.Namespace) -> int:
     return 0
 
 
-def _show_config(pipeline: "Pipeline", name: str) -> None:
+def _show_config(pipeline: Pipeline, name: str) -> None:
     """Print one stage's config as YAML. Only that goes to stdout, so it can be saved as a file."""
     with redirect_stdout(sys.stderr):  # DeepSpeed prints as it is imported
         text = _stage_named(pipeline, name).explained()
@@ -164,7 +164,7 @@ def _show_config(pipeline: "Pipeline", name: str) -> None:
     print(text, end="")
 
 
-def _stage_named(pipeline: "Pipeline", name: str) -> "StageCommand":
+def _stage_named(pipeline: Pipeline, name: str) -> StageCommand:
     """The command of the run folder ``name``, or of the only stage with that name.
 
     Raises:
@@ -191,7 +191,7 @@ def _stage_named(pipeline: "Pipeline", name: str) -> "StageCommand":
     return commands[found[-1]]
 
 
-def _begin(arguments: argparse.Namespace, pipeline: "Pipeline") -> None:
+def _begin(arguments: argparse.Namespace, pipeline: Pipeline) -> None:
     """Print the table of jobs and all problems; then submit, or list the commands, if asked to."""
     for note in pipeline.notes:
         print(f"pvvae: {one_line(note)}", file=sys.stderr)

@@ -24,7 +24,7 @@ and its log, and each job that can never start has a remedy.
 """
 
 
-def add(commands: "Commands") -> None:
+def add(commands: Commands) -> None:
     """Declare the command."""
     status = add_command(
         commands,

@@ -40,7 +40,7 @@ NEXT = {
 PAGE = "pvvae report {runs}"
 
 
-def add(commands: "Commands") -> None:
+def add(commands: Commands) -> None:
     """Declare the command."""
     train = add_command(
         commands,
@@ -124,7 +124,7 @@ def _close(run: Path) -> None:
     )
 
 
-def _show(command: "StageCommand") -> int:
+def _show(command: StageCommand) -> int:
     import yaml
 
     from launchers.jobs.local import shown, stage_command

@@ -22,7 +22,7 @@ Only reads the run folders. The page is visible to others on the network only wi
 """
 
 
-def add(commands: "Commands") -> None:
+def add(commands: Commands) -> None:
     """Declare the command."""
     watch = add_command(
         commands,

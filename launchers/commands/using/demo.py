@@ -18,7 +18,7 @@ if TYPE_CHECKING:
 
 MORE = "runs/index.html"
 """The page that `pvvae report --out FOLDER/runs` writes. The demo links to it if it exists."""
-TRAINED_ON: "dict[Output, str]" = {
+TRAINED_ON: dict[Output, str] = {
     "video_vae": "predictive",
     "decoder": "decoder_finetune",
     "denoiser": "latte",
@@ -38,7 +38,7 @@ seen, and generated videos if the box has a denoiser. Nothing is trained.
 """
 
 
-def add(commands: "Commands") -> None:
+def add(commands: Commands) -> None:
     """Declare the command."""
     demo = add_command(
         commands,
@@ -93,7 +93,7 @@ def _demo(arguments: argparse.Namespace) -> int:
     return (_page if arguments.pictures is None else _pictures)(box, arguments)
 
 
-def _page(box: "Box", arguments: argparse.Namespace) -> int:
+def _page(box: Box, arguments: argparse.Namespace) -> int:
     from pvvae.workflows.lab.demo.networks import cast_after, cast_of
     from pvvae.workflows.lab.demo.page import demonstrate
 
@@ -116,7 +116,7 @@ def _page(box: "Box", arguments: argparse.Namespace) -> int:
     return 0
 
 
-def _pictures(box: "Box", arguments: argparse.Namespace) -> int:
+def _pictures(box: Box, arguments: argparse.Namespace) -> int:
     from pvvae.workflows.lab.demo.networks import cast_of
     from pvvae.workflows.lab.demo.pictures import NAMES, write_pictures
 

@@ -65,7 +65,7 @@ UNFINISHED = ".unfinished"
 """The file that marks a folder while it is being exported."""
 
 
-def add(commands: "Commands") -> None:
+def add(commands: Commands) -> None:
     """Declare the command."""
     export = add_command(
         commands,
@@ -157,7 +157,7 @@ def check_generator_options(arguments: argparse.Namespace, *, generates: bool) -
         raise ConfigError("--no-average: of a VAE, it needs `pvvae export RUN FILE.safetensors`")
 
 
-def name_frozen_encoder(backbone: "BackboneConfig") -> None:
+def name_frozen_encoder(backbone: BackboneConfig) -> None:
     """Say so if an export depends on a folder that it does not contain."""
     from pvvae.pretrained.vae_folder import frozen_encoder_note
 
@@ -434,7 +434,7 @@ def _graphs(arguments: argparse.Namespace) -> int:
     return 0
 
 
-def _autoencoder(arguments: argparse.Namespace) -> "Autoencoder":
+def _autoencoder(arguments: argparse.Namespace) -> Autoencoder:
     """The VAE of a run, or of a folder that this command wrote before."""
     import torch
 

@@ -30,7 +30,7 @@ OBSERVED, PREDICTED = (128, 128, 128), (255, 140, 0)
 """RGB colours of the bar above the video. They also differ in brightness, for the colour-blind."""
 
 
-def add(commands: "Commands") -> None:
+def add(commands: Commands) -> None:
     """Declare the command."""
     predict = add_command(
         commands,
@@ -124,7 +124,7 @@ def _predict(arguments: argparse.Namespace) -> int:
     return 0
 
 
-def _first_clip(video: Path, frames: int) -> "Frames":
+def _first_clip(video: Path, frames: int) -> Frames:
     from pvvae.autoencoder.long_video import windows
     from pvvae.data.video.video import iterate_video
 
@@ -136,7 +136,7 @@ def _first_clip(video: Path, frames: int) -> "Frames":
     return clip
 
 
-def _predicted(model: "Autoencoder", clip: "Frames", *, observed: int, seed: int) -> "Frames":
+def _predicted(model: Autoencoder, clip: Frames, *, observed: int, seed: int) -> Frames:
     """Predict a clip of any size from its first frames, and print any warnings as plain lines."""
     import torch
 
@@ -154,7 +154,7 @@ def _predicted(model: "Autoencoder", clip: "Frames", *, observed: int, seed: int
     return predicted
 
 
-def check_lengths(vae: "PredictiveVAE", *, frames: int, observed: int) -> None:
+def check_lengths(vae: PredictiveVAE, *, frames: int, observed: int) -> None:
     """Check that the VAE can predict a clip of ``frames`` frames from the first ``observed``.
 
     Raises:
@@ -172,7 +172,7 @@ def check_lengths(vae: "PredictiveVAE", *, frames: int, observed: int) -> None:
         )
 
 
-def side_by_side(truth: "Frames", predicted: "Frames", *, observed: int) -> "Frames":
+def side_by_side(truth: Frames, predicted: Frames, *, observed: int) -> Frames:
     """Two clips (T, H, W, 3) beside one another, below a bar that says which frames were seen."""
     import numpy as np
 
@@ -188,7 +188,7 @@ def side_by_side(truth: "Frames", predicted: "Frames", *, observed: int) -> "Fra
     return canvas
 
 
-def _repeated(clip: "Frames", observed: int) -> "Frames":
+def _repeated(clip: Frames, observed: int) -> Frames:
     """The baseline prediction: ``clip`` with its last observed frame repeated to the end."""
     import numpy as np
 
@@ -197,7 +197,7 @@ def _repeated(clip: "Frames", observed: int) -> "Frames":
     )
 
 
-def _error(other: "Frames", clip: "Frames", observed: int) -> float:
+def _error(other: Frames, clip: Frames, observed: int) -> float:
     """Mean squared error, on [0, 1], of the frames that were not observed."""
     from pvvae.autoencoder.long_video import unit
     from pvvae.metrics.pixel_errors import prediction_error

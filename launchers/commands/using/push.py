@@ -30,7 +30,7 @@ VAE, as a pipeline of diffusers. Log in first, with `hf auth login`.
 """
 
 
-def add(commands: "Commands") -> None:
+def add(commands: Commands) -> None:
     """Declare the command."""
     push = add_command(
         commands,

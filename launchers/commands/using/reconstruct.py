@@ -68,14 +68,14 @@ UNKNOWN_RATE = 25
 class _Scores:
     """What is measured while one video is reconstructed."""
 
-    watcher: "ArtefactWatcher"
+    watcher: ArtefactWatcher
     psnrs: list[float] = field(default_factory=list)
     ssims: list[float] = field(default_factory=list)
     caveat: str | None = None
     was_cut_to_fit: bool = False
 
 
-def add(commands: "Commands") -> None:
+def add(commands: Commands) -> None:
     """Declare the command."""
     reconstruct = add_command(
         commands,
@@ -163,7 +163,7 @@ def _reconstruct(arguments: argparse.Namespace) -> int:
 
 
 def _one_video(
-    arguments: argparse.Namespace, timeline: "Timeline", vae: "PredictiveVAE", facts: "WeightFacts"
+    arguments: argparse.Namespace, timeline: Timeline, vae: PredictiveVAE, facts: WeightFacts
 ) -> _Scores:
     """Reconstruct ``arguments.video`` into ``arguments.out``."""
     from pvvae.workflows.plan.reconstruction import Cuts, ReconstructionMemory
@@ -184,7 +184,7 @@ def _one_video(
     return scores
 
 
-def _opened(source: Path) -> "tuple[PredictiveVAE, WeightFacts]":
+def _opened(source: Path) -> tuple[PredictiveVAE, WeightFacts]:
     """Load a VAE onto this process's device, with its training clip sizes if pvvae trained it."""
     from pvvae import distributed
     from pvvae.pretrained.runs import load_vae, trained_frames, trained_sizes
@@ -202,7 +202,7 @@ def _opened(source: Path) -> "tuple[PredictiveVAE, WeightFacts]":
     return vae, WeightFacts(trained_frames=trained_frames(run), trained_sizes=trained_sizes(run))
 
 
-def _length(vae: "PredictiveVAE", facts: "WeightFacts", given: int | None, *, most: int) -> int:
+def _length(vae: PredictiveVAE, facts: WeightFacts, given: int | None, *, most: int) -> int:
     """The length of a clip or of the first chunk, for a video of ``most`` frames."""
     from pvvae.autoencoder.long_video import next_length, valid_length
 
@@ -216,16 +216,16 @@ def _length(vae: "PredictiveVAE", facts: "WeightFacts", given: int | None, *, mo
 
 def _within_memory(
     arguments: argparse.Namespace,
-    memory: "ReconstructionMemory",
-    wanted: "Cuts",
-    timeline: "Timeline",
+    memory: ReconstructionMemory,
+    wanted: Cuts,
+    timeline: Timeline,
 ) -> _Scores:
     """Reconstruct in chunks and tiles that fit in memory, retrying with smaller ones on OOM."""
     from pvvae import distributed
     from pvvae.accelerator import keeping_freed_memory
     from pvvae.run.progress import say
 
-    def fitted(room: int) -> "Cuts":
+    def fitted(room: int) -> Cuts:
         tile = arguments.tile is None and not arguments.no_tiles
         return memory.fitted(wanted, room, shorten=arguments.frames is None, tile=tile)
 
@@ -276,7 +276,7 @@ def _remedy(arguments: argparse.Namespace) -> str:
     return f"{f'leave out {given}' if given else 'give fewer --frames'}, or allow more memory"
 
 
-def _as_options(cuts: "Cuts") -> str:
+def _as_options(cuts: Cuts) -> str:
     from pvvae.autoencoder.tiling import size_in_words
 
     if cuts.tiling is None:
@@ -285,7 +285,7 @@ def _as_options(cuts: "Cuts") -> str:
     return f"--frames {cuts.frames} --tile {size} --overlap {cuts.tiling.overlap}"
 
 
-def _write(arguments: argparse.Namespace, rebuilder: "Rebuilder", timeline: "Timeline") -> _Scores:
+def _write(arguments: argparse.Namespace, rebuilder: Rebuilder, timeline: Timeline) -> _Scores:
     """Write the reconstruction, and score it before it is compressed."""
     import torch
 
@@ -300,7 +300,7 @@ def _write(arguments: argparse.Namespace, rebuilder: "Rebuilder", timeline: "Tim
     scores = _Scores(watcher)
     with nullcontext() if arguments.in_folder else progress("reconstruct", timeline.frames) as bar:
 
-        def frames() -> "Iterator[Frames]":
+        def frames() -> Iterator[Frames]:
             for clip, recon in rebuilder.rebuild(iterate_video(arguments.video, squared=False)):
                 watcher.add(clip, recon, new_chunk=True)
                 flat.extend(flat_frames(clip).tolist())
@@ -334,7 +334,7 @@ def _frame_size(video: Path) -> tuple[int, int]:
     return height, width
 
 
-def _report_artefacts(arguments: argparse.Namespace, watcher: "ArtefactWatcher") -> None:
+def _report_artefacts(arguments: argparse.Namespace, watcher: ArtefactWatcher) -> None:
     from pvvae.workflows.artefacts.summary import of_video
 
     found = of_video(watcher)
@@ -386,8 +386,8 @@ def _fill(
     folder: RebuiltFolder,
     arguments: argparse.Namespace,
     videos: list[Path],
-    vae: "PredictiveVAE",
-    facts: "WeightFacts",
+    vae: PredictiveVAE,
+    facts: WeightFacts,
 ) -> None:
     """Reconstruct the videos that the folder lacks. A broken one does not stop the others."""
     from pvvae.data.file_names import printable
@@ -529,7 +529,7 @@ def _decode(arguments: argparse.Namespace) -> int:
     return 0
 
 
-def _show(bar: "tqdm[None]", frames: float) -> None:
+def _show(bar: tqdm[None], frames: float) -> None:
     """Move a bar to a number of frames. Fractions show the progress through a clip's tiles."""
     bar.n = int(frames) if frames == int(frames) else round(frames, 2)
     bar.miniters = 0
@@ -538,9 +538,9 @@ def _show(bar: "tqdm[None]", frames: float) -> None:
 
 def _check_memory(
     arguments: argparse.Namespace,
-    vae: "Autoencoder",
+    vae: Autoencoder,
     clip: tuple[int, int, int],
-    tiling: "Tiling | None",
+    tiling: Tiling | None,
 ) -> None:
     """Refuse a ``clip`` (T, H, W) whose pixels do not fit, and warn if the network may not."""
     from pvvae.run.progress import say
@@ -560,7 +560,7 @@ def _check_memory(
         say(f"{what} may need {needed}, and {in_bytes(room)} are free; a smaller --tile needs less")
 
 
-def _autoencoder(arguments: argparse.Namespace) -> "Autoencoder":
+def _autoencoder(arguments: argparse.Namespace) -> Autoencoder:
     """Check the options for a latent file, and open the VAE with the tiles that they ask for."""
     from pvvae import distributed
     from pvvae.autoencoder import Autoencoder

@@ -47,7 +47,7 @@ NAMES = (6 * "[0-9]" + "*", "contact_sheet.mp4")
 """Glob patterns of the outputs: each sample's file or folder, and the contact sheet."""
 
 
-def add(commands: "Commands") -> None:
+def add(commands: Commands) -> None:
     """Declare the command."""
     sample = add_command(
         commands,
@@ -242,7 +242,7 @@ def _sample(arguments: argparse.Namespace) -> int:
     return 0
 
 
-def _make_room(config: "Config", *, overwrite: bool) -> "Config":
+def _make_room(config: Config, *, overwrite: bool) -> Config:
     """Refuse existing samples that do not match, or delete them if allowed; return the config.
 
     Raises:
@@ -282,7 +282,7 @@ def _make_room(config: "Config", *, overwrite: bool) -> "Config":
     return config
 
 
-def _other_samples(config: "Config") -> str:
+def _other_samples(config: Config) -> str:
     """Why the folder's samples do not match ``config``; empty if they do, or if there are none."""
     from pvvae.run.inputs import OutOfDateError
     from pvvae.run.resume import check_same_config
@@ -304,7 +304,7 @@ def _anywhere(source: Path) -> str:
     return str(source if str(source).startswith(NAMED) else source.resolve())
 
 
-def _formats(text: str) -> "tuple[Shown, ...]":
+def _formats(text: str) -> tuple[Shown, ...]:
     """Parse the comma-separated value of ``--format``.
 
     Raises:
@@ -319,7 +319,7 @@ def _formats(text: str) -> "tuple[Shown, ...]":
     return codec.decode(tuple[Shown, ...], words, "--format")
 
 
-def _config(a: argparse.Namespace, generator: "Generator") -> "Config":
+def _config(a: argparse.Namespace, generator: Generator) -> Config:
     from pvvae.data.tables.text import tidied
     from pvvae.denoiser.beginnings import media_files
     from pvvae.denoiser.generator import split_classes
@@ -363,7 +363,7 @@ def _config(a: argparse.Namespace, generator: "Generator") -> "Config":
     return replace(config, run=str(_writable(a, config) / WORK))
 
 
-def _writable(a: argparse.Namespace, config: "Config") -> Path:
+def _writable(a: argparse.Namespace, config: Config) -> Path:
     """``--out``, or the default folder: beside the run, or here if that is read-only.
 
     Raises:
@@ -377,7 +377,7 @@ def _writable(a: argparse.Namespace, config: "Config") -> Path:
     raise ConfigError(f"{beside}: cannot be written; name another folder with --out")
 
 
-def _folder(a: argparse.Namespace, config: "Config") -> Path:
+def _folder(a: argparse.Namespace, config: Config) -> Path:
     """The default folder of the samples: beside the generator, named by the settings."""
     from pvvae.denoiser.samples import FORMERLY_UNSAFE, file_word
 

@@ -45,9 +45,9 @@ def measure_artefacts(config: str, overrides: Sequence[str], *, rounds: int) -> 
     laps: dict[str, list[tuple[float, float]]] = {arm: [] for arm in ARMS}
     with tempfile.TemporaryDirectory() as folder:
         timed("with", Path(folder) / "first")
-        for number in range(rounds):
-            for arm in sorted(ARMS, reverse=number % 2 == 1):
-                laps[arm].append(timed(arm, Path(folder) / f"{arm}_{number}"))
+        for turn in range(rounds):
+            for arm in sorted(ARMS, reverse=turn % 2 == 1):
+                laps[arm].append(timed(arm, Path(folder) / f"{arm}_{turn}"))
     seconds, cpu = ({arm: [lap[i] for lap in laps[arm]] for arm in ARMS} for i in (0, 1))
     return {
         "ratios": {"with/without": 1 / _ratio(seconds)},
@@ -214,7 +214,7 @@ def table(result: Mapping[str, Any]) -> str:
     )
 
 
-def _turn(videos: "FVD", clip: "Tensor", *, real: bool) -> tuple[float, float]:
+def _turn(videos: FVD, clip: Tensor, *, real: bool) -> tuple[float, float]:
     """Seconds of FVD and of I3D alone on one clip (1, T, H, W, 3); who goes first alternates."""
     from pvvae.metrics.i3d import preprocess
 
@@ -243,7 +243,7 @@ def _timed(work: Callable[[], object]) -> float:
     return time.perf_counter() - began
 
 
-def _noise(shape: tuple[int, ...], *, seed: int) -> "Tensor":
+def _noise(shape: tuple[int, ...], *, seed: int) -> Tensor:
     """A clip, uint8. Speed does not depend on what is in it."""
     import torch
 
@@ -251,7 +251,7 @@ def _noise(shape: tuple[int, ...], *, seed: int) -> "Tensor":
     return torch.randint(0, 256, shape, dtype=torch.uint8, generator=generator)
 
 
-def _clip_bytes(videos: "FVD", clip: "Tensor") -> int:
+def _clip_bytes(videos: FVD, clip: Tensor) -> int:
     """The peak bytes of live tensors while one clip passes through I3D."""
     from pvvae.workflows.plan.storages import LiveStorages
 

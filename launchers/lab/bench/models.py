@@ -32,7 +32,7 @@ def declare_models(parser: argparse.ArgumentParser) -> None:
     )
 
 
-def builder(name: str, shape: tuple[int, ...]) -> "Callable[[], Backbone]":
+def builder(name: str, shape: tuple[int, ...]) -> Callable[[], Backbone]:
     """A function that builds the named backbone with fresh weights.
 
     Args:
@@ -53,7 +53,7 @@ def builder(name: str, shape: tuple[int, ...]) -> "Callable[[], Backbone]":
     return build
 
 
-def _named(name: str) -> "Callable[[], Backbone]":
+def _named(name: str) -> Callable[[], Backbone]:
     from arch.interface import BackboneConfig
     from pvvae import config as codec
     from pvvae.pretrained.runs import vae_config
@@ -76,10 +76,10 @@ def _named(name: str) -> "Callable[[], Backbone]":
     raise ConfigError(f"--models: no model is called {name!r}; known: {known}")
 
 
-def _peer(peer: "PeerConfig") -> "Callable[[], Backbone]":
+def _peer(peer: PeerConfig) -> Callable[[], Backbone]:
     """A function that builds a peer with fresh weights, and blames errors on ``--models``."""
 
-    def build() -> "Backbone":
+    def build() -> Backbone:
         with said_of("--models"):
             return peer.untrained().build()
 

@@ -29,8 +29,8 @@ the tiny one. docs/performance.md explains them.
 class Lever:
     """One piece of work, done with an optimization and without."""
 
-    with_it: "Callable[[], Tensor]"
-    without: "Callable[[], Tensor]"
+    with_it: Callable[[], Tensor]
+    without: Callable[[], Tensor]
     equal: bool = True
     """Whether both must give the same numbers; otherwise one does less by design."""
 
@@ -101,7 +101,7 @@ def table(result: Mapping[str, Any]) -> str:
     return "\n".join(lines)
 
 
-def levers(clip: tuple[int, int, int]) -> "dict[str, Callable[[], Lever]]":
+def levers(clip: tuple[int, int, int]) -> dict[str, Callable[[], Lever]]:
     """A function that builds each lever, by name, for clips of shape (T, H, W)."""
     return {
         "folded/upsampled": lambda: _folded(clip),
@@ -126,7 +126,7 @@ def _folded(clip: tuple[int, int, int]) -> Lever:
     conv = CausalUpsampleConv3d(128, 64, time=True)
     x = _noise(128, (1 + frames) // 2, height // 2, width // 2)
 
-    def upsampled() -> "Tensor":
+    def upsampled() -> Tensor:
         large = F.interpolate(x, scale_factor=(2, 2, 2))[:, :, 1:]
         large = large.contiguous(memory_format=torch.channels_last_3d)
         return F.conv3d(repeat_first(large, 2), conv.weight, conv.bias, padding=(0, 1, 1))
@@ -143,7 +143,7 @@ def _image(clip: tuple[int, int, int]) -> Lever:
     conv = CausalConv3d(64, 64)
     x = _noise(64, 1, *clip[1:])
 
-    def in_three() -> "Tensor":
+    def in_three() -> Tensor:
         return F.conv3d(repeat_first(x, 2), conv.weight, conv.bias, padding=(0, 1, 1))
 
     return Lever(lambda: conv(x), in_three)
@@ -167,11 +167,11 @@ def _padding(clip: tuple[int, int, int]) -> Lever:
     conv = CausalConv3d(64, 64)
     x = _noise(64, *clip)
 
-    def padded() -> "Tensor":
+    def padded() -> Tensor:
         before = F.pad(x, (0, 0, 0, 0, 2, 0), mode="replicate")
         return F.conv3d(before, conv.weight, conv.bias, padding=(0, 1, 1))
 
-    def joined() -> "Tensor":
+    def joined() -> Tensor:
         return F.conv3d(repeat_first(x, 2), conv.weight, conv.bias, padding=(0, 1, 1))
 
     return Lever(joined, padded)
@@ -184,7 +184,7 @@ def _grouped(clip: tuple[int, int, int]) -> Lever:
     model = builder("tiny/cnn", (1, 3, *clip))().eval().requires_grad_(False)
     x = _noise(3, *clip)
 
-    def at_once() -> "Tensor":
+    def at_once() -> Tensor:
         with torch.enable_grad():
             return model.encode(x).mean
 
@@ -208,7 +208,7 @@ def _perceptual(clip: tuple[int, int, int]) -> Lever:
     return Lever(lambda: lpips(x[:, :, :4], y[:, :, :4]), lambda: lpips(x, y), equal=False)
 
 
-def _noise(channels: int, frames: int, height: int, width: int) -> "Tensor":
+def _noise(channels: int, frames: int, height: int, width: int) -> Tensor:
     import torch
 
     x = torch.rand(1, channels, frames, height, width)
@@ -224,7 +224,7 @@ def _check(name: str, lever: Lever) -> None:
         )
 
 
-def _seconds(work: "Callable[[], Tensor]") -> float:
+def _seconds(work: Callable[[], Tensor]) -> float:
     import torch
 
     from pvvae import distributed

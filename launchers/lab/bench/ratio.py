@@ -22,7 +22,7 @@ class Ratio:
     blocks: int
 
     @classmethod
-    def of(cls, first: Sequence[float], second: Sequence[float], *, block: int) -> "Ratio":
+    def of(cls, first: Sequence[float], second: Sequence[float], *, block: int) -> Ratio:
         """Compare two series of step times that were measured in alternation.
 
         Args:

@@ -83,8 +83,8 @@ def _write_looped(source: Path, path: Path, frames: int) -> None:
     with av.open(str(path), "w") as container:
         stream = container.add_stream("libx264", rate=25, options={"preset": "ultrafast"})
         stream.height, stream.width = HEIGHT, WIDTH
-        for number, picture in enumerate(islice(cycle(pictures + pictures[::-1]), frames)):
-            picture.pts = number
+        for place, picture in enumerate(islice(cycle(pictures + pictures[::-1]), frames)):
+            picture.pts = place
             container.mux(stream.encode(picture))
         container.mux(stream.encode(None))
 
@@ -140,7 +140,7 @@ def measure_sizes(arguments: argparse.Namespace) -> dict[str, Any]:
     clips = [np.stack(list(islice(iterate_video(one), arguments.frames))) for one in videos]
     defaults = [helpful_tiling(vae.to(distributed.device()), sizes, clip) for clip in clips]
 
-    def psnrs(network: "PredictiveVAE", tiling: "Tiling | None", *, default: bool) -> list[float]:
+    def psnrs(network: PredictiveVAE, tiling: Tiling | None, *, default: bool) -> list[float]:
         found = []
         for clip, chosen in zip(clips, defaults, strict=True):
             tiles = chosen if default else tiling
@@ -172,7 +172,7 @@ def measure_sizes(arguments: argparse.Namespace) -> dict[str, Any]:
     return {"ratios": {}, "psnr": rows, "default_below_best": below, "protocol": protocol}
 
 
-def _in_python(run: Path, clips: "list[Frames]", frames: int) -> dict[str, list[float]]:
+def _in_python(run: Path, clips: list[Frames], frames: int) -> dict[str, list[float]]:
     """The PSNRs with the tiles of ``enable_tiling()``, for the whole VAE and for its decoder."""
     from pvvae import distributed
     from pvvae.autoencoder import Autoencoder
@@ -182,9 +182,9 @@ def _in_python(run: Path, clips: "list[Frames]", frames: int) -> dict[str, list[
     tiled.enable_tiling()
     whole.disable_tiling()
 
-    def psnr(encoder: Autoencoder, clip: "Frames") -> float:
+    def psnr(encoder: Autoencoder, clip: Frames) -> float:
         recon = tiled.decode_video(encoder.encode_video(clip, frames=frames, normalized=False))
-        return statistics.mean(map(psnr_of_levels, recon, clip))
+        return statistics.mean(map(psnr_of_levels, recon, clip, strict=True))
 
     encoders = {"enable_tiling()": tiled, "enable_tiling(), latents of whole frames": whole}
     return {name: [psnr(one, clip) for clip in clips] for name, one in encoders.items()}
@@ -260,8 +260,8 @@ def speed_table(result: Mapping[str, Any]) -> list[str]:
 
 
 def _tiled_decoding(
-    model: "Backbone", tile: int, frame: tuple[int, int]
-) -> "tuple[Callable[[Tensor], Tensor], Tiling]":
+    model: Backbone, tile: int, frame: tuple[int, int]
+) -> tuple[Callable[[Tensor], Tensor], Tiling]:
     """The tiled decoding of diffusers for its Wan VAEs, and ours for all others.
 
     diffusers cuts its last tiles short. Ours have one size, so they are evened out as
@@ -284,7 +284,7 @@ def _tiled_decoding(
     return partial(decode_tiles, model, tiling=tiling, batch=batch), tiling
 
 
-def _memory(model: "Backbone", decode: "Callable[[], Tensor]", z: "Tensor") -> dict[str, Any]:
+def _memory(model: Backbone, decode: Callable[[], Tensor], z: Tensor) -> dict[str, Any]:
     """Bytes of the decoder's weights, and the peak of all tensors with them."""
     from pvvae.workflows.plan.storages import LiveStorages
 
@@ -315,7 +315,7 @@ def measure_windows(arguments: argparse.Namespace) -> dict[str, Any]:
     x = torch.rand(1, 3, frames, height, width, device=distributed.device())
     ways = {"tiles": (tiled, x), "windows": (windowed, x), TENFOLD: (windowed, x.tile(2, 5))}
 
-    def round_trip(model: "Backbone", pixels: "Tensor") -> "Tensor":
+    def round_trip(model: Backbone, pixels: Tensor) -> Tensor:
         return model.decode(model.encode(pixels).mean)
 
     clock = now if x.is_cuda else time.process_time
@@ -533,8 +533,8 @@ def table(result: Mapping[str, Any]) -> str:
 
 
 def _rebuilt(
-    vae: "PredictiveVAE", clip: "Frames", tiling: tuple[int, int] | None
-) -> "tuple[Frames, float]":
+    vae: PredictiveVAE, clip: Frames, tiling: tuple[int, int] | None
+) -> tuple[Frames, float]:
     from pvvae.autoencoder.long_video import Rebuilder
 
     began = time.perf_counter()
@@ -552,7 +552,7 @@ def _tiling(tiling: tuple[int, int]) -> Any:
         raise ConfigError(f"--overlaps: {error}") from None
 
 
-def _seams(vae: "PredictiveVAE", clip: "Frames", tiling: tuple[int, int]) -> "Tensor":
+def _seams(vae: PredictiveVAE, clip: Frames, tiling: tuple[int, int]) -> Tensor:
     from pvvae.autoencoder.tiling import Tiles
 
     stride = vae.backbone.stride.space
@@ -564,7 +564,7 @@ def _seams(vae: "PredictiveVAE", clip: "Frames", tiling: tuple[int, int]) -> "Te
     return near[: clip.shape[1], : clip.shape[2]]
 
 
-def _psnr(one: "Frames", two: "Frames", where: "Tensor") -> float:
+def _psnr(one: Frames, two: Frames, where: Tensor) -> float:
     """PSNR in dB over the pixels ``where`` of all frames, capped at 100 as elsewhere."""
     import numpy as np
 

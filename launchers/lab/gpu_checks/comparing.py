@@ -2,7 +2,7 @@
 
 import statistics
 from collections.abc import Callable, Iterable, Mapping
-from typing import Protocol, TypeVar
+from typing import Protocol
 
 import torch
 from torch import Tensor, nn
@@ -54,11 +54,9 @@ def median_seconds(works: Mapping[str, Callable[[], object]]) -> dict[str, float
 
 NOISE = 0.02
 """The standard deviation of the noise added to weights, as in a newly initialised linear layer."""
-NetworkT = TypeVar("NetworkT", bound=nn.Module)
-BuiltT = TypeVar("BuiltT", bound=nn.Module, covariant=True)
 
 
-class NetworkConfig(Protocol[BuiltT]):
+class NetworkConfig[BuiltT: nn.Module](Protocol):
     """Any config that can build a network."""
 
     def build(self) -> BuiltT:
@@ -77,7 +75,7 @@ def shipped_denoiser(name: str) -> DenoiserConfig:
     return codec.decode(DenoiserConfig, plain, "denoiser")
 
 
-def fresh(config: NetworkConfig[NetworkT]) -> NetworkT:
+def fresh[NetworkT: nn.Module](config: NetworkConfig[NetworkT]) -> NetworkT:
     """The network on this machine's device, with the same weights at every call.
 
     Noise is added to them, so that branches which begin as the identity take part.

@@ -64,7 +64,7 @@ def read_results(path: Path) -> dict[str, dict[str, CheckResult]]:
             kind: {name: CheckResult(**found) for name, found in checks.items()}
             for kind, checks in plain.items()
         }
-    except (AttributeError, TypeError):
+    except AttributeError, TypeError:
         raise ConfigError(
             f"{path}: not results of `pvvae doctor`; name another --results"
         ) from None

@@ -44,7 +44,7 @@ class LatentCaptions:
     """(latents,) the index of each latent's entry in ``bounds``."""
 
     @classmethod
-    def of(cls, captions: Iterable[tuple[str, ...]]) -> "LatentCaptions":
+    def of(cls, captions: Iterable[tuple[str, ...]]) -> LatentCaptions:
         """Build the table from one tuple of captions for each latent."""
         numbers = {b"": 0}
         number = [numbers.setdefault(packed(own), len(numbers)) for own in captions]

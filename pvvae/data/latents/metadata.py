@@ -102,7 +102,7 @@ class ChannelStatistics:
     """(c,) sum of squared means plus variances, which is the expected sum of squared samples."""
 
     @classmethod
-    def of(cls, mean: Tensor, logvar: Tensor) -> "ChannelStatistics":
+    def of(cls, mean: Tensor, logvar: Tensor) -> ChannelStatistics:
         """Sums over moments (N, c, t, h, w)."""
         mean, logvar = mean.double(), logvar.double()
         over = (0, 2, 3, 4)
@@ -119,7 +119,7 @@ class ChannelStatistics:
         return json.dumps({"clips": self.clips, "cells": self.cells, **sums})
 
     @classmethod
-    def from_text(cls, text: str) -> "ChannelStatistics":
+    def from_text(cls, text: str) -> ChannelStatistics:
         """Parse the JSON that :meth:`as_text` wrote."""
         facts = json.loads(text)
         sums = (
@@ -127,7 +127,7 @@ class ChannelStatistics:
         )
         return cls(facts["clips"], facts["cells"], *sums)
 
-    def __add__(self, other: "ChannelStatistics") -> "ChannelStatistics":
+    def __add__(self, other: ChannelStatistics) -> ChannelStatistics:
         return ChannelStatistics(
             self.clips + other.clips,
             self.cells + other.cells,
@@ -187,7 +187,7 @@ class LatentScale:
         return tuple(i for i, count in enumerate(self.class_clips) if count)
 
     @classmethod
-    def from_facts(cls, facts: Mapping[str, Any]) -> "LatentScale":
+    def from_facts(cls, facts: Mapping[str, Any]) -> LatentScale:
         """Read from a file's plain data: mean, std, shape, classes, encoder, class_clips.
 
         Raises:

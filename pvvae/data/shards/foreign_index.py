@@ -79,7 +79,7 @@ def _has_headers(folder: Path) -> bool:
     return known is not None and known["settings"].get("headers") is True
 
 
-def _scanned(folder: Path, record: "ScanRecord") -> Contents:
+def _scanned(folder: Path, record: ScanRecord) -> Contents:
     """Scan foreign shards, and keep the index beside them."""
     from pvvae.data.shards.foreign import scan_foreign  # most readers find an index
 
@@ -98,7 +98,7 @@ def _scanned(folder: Path, record: "ScanRecord") -> Contents:
         settings = {"headers": True} if record.headers else {}
         save_contents(path, contents, settings=settings, shared=True)
         (folder / SCAN).unlink(missing_ok=True)  # who waits for it finds the index
-    except (OSError, ConfigError):
+    except OSError, ConfigError:
         if record.headers:
             raise
         return contents  # a folder that cannot be written is scanned every time

@@ -61,7 +61,7 @@ class ShardIndex:
         contents: Contents,
         *,
         cut: Sequence[str] = (),
-        remote: "RemoteFolder | None" = None,
+        remote: RemoteFolder | None = None,
     ) -> None:
         """See :meth:`open`."""
         self.folder, self._remote = folder, remote
@@ -75,7 +75,7 @@ class ShardIndex:
         self._contents = replace(contents, columns=columns)
 
     @classmethod
-    def open(cls, folder: Path | str, *, cut: bool = False, headers: bool = False) -> "ShardIndex":
+    def open(cls, folder: Path | str, *, cut: bool = False, headers: bool = False) -> ShardIndex:
         """The index of a folder; foreign shards are scanned once, and the result kept beside them.
 
         Args:
@@ -266,7 +266,7 @@ class ShardIndex:
             )
 
 
-def _open_remote(remote: "RemoteFolder") -> ShardIndex:
+def _open_remote(remote: RemoteFolder) -> ShardIndex:
     """Download and open the index of a remote folder, which must have one already.
 
     Raises:
@@ -294,7 +294,7 @@ def _open_remote(remote: "RemoteFolder") -> ShardIndex:
     return ShardIndex(path.parent, contents, remote=remote)
 
 
-def _fetch_columns(remote: "RemoteFolder", stored: object, *, beside: Path) -> None:
+def _fetch_columns(remote: RemoteFolder, stored: object, *, beside: Path) -> None:
     """Download the file of an index's columns, if they are not in the index itself.
 
     Raises:
@@ -317,7 +317,7 @@ def _check_subset(folder: Path) -> None:
     advice = "delete the folder and make the subset again"
     try:
         manifest = json.loads(path.read_bytes())
-    except (OSError, ValueError, RecursionError):
+    except OSError, ValueError, RecursionError:
         raise ConfigError(f"{path}: cannot be read; {advice}") from None
     if isinstance(manifest, dict):
         manifest = formats.check(manifest, path)

@@ -160,7 +160,7 @@ class Captions:
     """Why the file cannot be read. It is raised on use, since most training needs no text."""
 
     @classmethod
-    def of(cls, texts: NDArray[np.object_]) -> "Captions":
+    def of(cls, texts: NDArray[np.object_]) -> Captions:
         """Captions that are held in memory, from the :func:`packed` ones of each sample."""
         if not (captioned := sum(map(bool, texts))):
             return cls()
@@ -173,7 +173,7 @@ class Captions:
         )
 
     @classmethod
-    def open(cls, folder: Path, facts: Mapping[str, Any], *, samples: int) -> "Captions":
+    def open(cls, folder: Path, facts: Mapping[str, Any], *, samples: int) -> Captions:
         """Map the file that :func:`write_captions` described with ``facts``."""
         path = folder / Path(facts["file"]).name
         data: NDArray[np.uint8] | None
@@ -432,7 +432,7 @@ def read_index(path: Path) -> dict[str, Any] | None:
     """
     try:
         data = json.loads(path.read_bytes())
-    except (FileNotFoundError, NotADirectoryError):
+    except FileNotFoundError, NotADirectoryError:
         return None
     except (OSError, ValueError, RecursionError) as error:
         raise _unreadable(path, error) from None

@@ -60,7 +60,7 @@ def parse_fraction(word: str) -> Fraction:
     try:
         if re.fullmatch(r"[0-9./]{1,40}", word):  # 1e999999999 would take hours to write out
             return Fraction(word)
-    except (ValueError, ZeroDivisionError):
+    except ValueError, ZeroDivisionError:
         pass
     raise ConfigError(f"--fraction: must be a number such as 1/8 or 0.125, got {word!r}")
 

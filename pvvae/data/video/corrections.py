@@ -168,7 +168,7 @@ def _to_srgb(data: bytes, own: str) -> ImageCms.ImageCmsTransform | None:
         transform = ImageCms.ImageCmsTransform(
             profile, ImageCms.ImageCmsProfile(ImageCms.createProfile("sRGB")), mode, "RGB"
         )
-    except (OSError, ValueError, ImageCms.PyCMSError):
+    except OSError, ValueError, ImageCms.PyCMSError:
         announce("images with a damaged colour profile are read as sRGB", changed=False)
         return None
     if mode != "CMYK" and _changes_nothing(transform):

@@ -61,7 +61,9 @@ class FlawFinder:
         if self._has_margin:  # most videos are cleared by their first frame
             rows = frame[:, ::across].mean((1, 2), np.float32)
             columns = frame[::down].mean(0, np.float32).mean(1)
-            self._levels = list(map(np.maximum, self._levels or (rows, columns), (rows, columns)))
+            self._levels = list(
+                map(np.maximum, self._levels or (rows, columns), (rows, columns), strict=True)
+            )
             self._has_margin = any(min(side[0], side[-1]) <= BLACK for side in self._levels)
         green = Image.fromarray(np.ascontiguousarray(frame[::down, ::across, 1]))
         cells = np.asarray(green.resize((CELLS, CELLS), Image.Resampling.BOX), np.int16)

@@ -109,7 +109,7 @@ def _opened_image(
                     f"at most {MAX_IMAGE_PIXELS // 10**6} megapixels are read; make it smaller"
                 )
             yield image, data
-    except (FileNotFoundError, IsADirectoryError):
+    except FileNotFoundError, IsADirectoryError:
         raise ConfigError(f"{source_name(source, name)}: no such file") from None
     except (*DAMAGES, OSError, Image.DecompressionBombError) as error:
         reason = "not an image" if isinstance(error, UnidentifiedImageError) else error

@@ -71,7 +71,7 @@ class PlanarCrop:
             self._writer.write(frame, self.out[place], mirrored=self._mirrored)
         return self._writer is not None
 
-    def _writer_for(self, frame: Any, is_prepared: bool) -> "_FrameWriter | _PreparedWriter | None":
+    def _writer_for(self, frame: Any, is_prepared: bool) -> _FrameWriter | _PreparedWriter | None:
         left, top, right, bottom = box = self._box(frame.height, frame.width)
         x, y, x_end, y_end = map(round, box)
         if (y_end - y, x_end - x) == self.out.shape[1:3]:

@@ -142,7 +142,7 @@ def frames_from(
         coming = decoded(container, stream, source, before=bisect_left(shown, key))
         frames = (frame for frame in coming if frame.pts is not None and frame.pts >= time)
         first = next(frames, None)
-    except (DamagedError, av.FFmpegError):  # no way there, or the key frame needs what is before it
+    except DamagedError, av.FFmpegError:  # no way there, or the key frame needs what is before it
         return None
     return chain([first], frames) if first is not None and first.pts == time else None
 

@@ -55,7 +55,7 @@ class MuonConfig(OptimizerConfig):
         """
         return RATE_AT_WIDTH_ONE / width
 
-    def build(self, network: nn.Module, sharding: Sharding, engine: EngineConfig) -> "Muon":
+    def build(self, network: nn.Module, sharding: Sharding, engine: EngineConfig) -> Muon:
         return Muon(self, network, sharding, engine)
 
     def cost(self, network: nn.Module, engine: EngineConfig, *, processes: int) -> UpdateCost:

@@ -28,7 +28,7 @@ class Grid(NamedTuple):
     stride: Stride
 
     @classmethod
-    def of(cls, backbone: Backbone, size: Sequence[int]) -> "Grid":
+    def of(cls, backbone: Backbone, size: Sequence[int]) -> Grid:
         """The grid of clips of ``size`` (T, H, W)."""
         frames, height, width = size
         space = backbone.stride.space
@@ -48,11 +48,11 @@ class Draws(NamedTuple):
     name: str = ""
 
     @classmethod
-    def of(cls, seed: int, clips: int, *, first: int = 0) -> "Draws":
+    def of(cls, seed: int, clips: int, *, first: int = 0) -> Draws:
         """Create the draws for a step that consists of a single batch of ``clips`` clips."""
         return cls(seed, tuple(range(first, first + clips)), first, first)
 
-    def named(self, name: str) -> "Draws":
+    def named(self, name: str) -> Draws:
         """Derive an independent stream of random numbers, identified by ``name``."""
         return self._replace(name=f"{self.name}/{name}" if self.name else name)
 

@@ -74,7 +74,7 @@ class ClipArtefacts:
     checked: list[str] = field(default_factory=list)
     """The kinds that the clip was large and long enough to be checked for."""
 
-    def add(self, other: "ClipArtefacts") -> None:
+    def add(self, other: ClipArtefacts) -> None:
         """Merge another detector's results into these."""
         self.findings += other.findings
         self.values |= other.values
@@ -84,7 +84,7 @@ class ClipArtefacts:
         """Record a measure of the reconstruction, and the same measure of the source."""
         self.values |= {name: float(value), SOURCE + name: float(source)}
 
-    def only(self, kind: str) -> "ClipArtefacts":
+    def only(self, kind: str) -> ClipArtefacts:
         """Select the findings of one artefact ``kind``, and the measure of the same name."""
         return ClipArtefacts(
             findings=[one for one in self.findings if one.kind == kind],
@@ -97,7 +97,7 @@ class ClipArtefacts:
         return np.frombuffer(json.dumps(asdict(self)).encode(), np.uint8).copy()
 
     @classmethod
-    def from_bytes(cls, stored: NDArray[np.uint8]) -> "ClipArtefacts":
+    def from_bytes(cls, stored: NDArray[np.uint8]) -> ClipArtefacts:
         """The inverse of :meth:`to_bytes`."""
         plain = json.loads(stored.tobytes())
         return cls(**plain | {"findings": [Finding(**one) for one in plain["findings"]]})

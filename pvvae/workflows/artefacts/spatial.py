@@ -50,7 +50,7 @@ def spatial_artefacts(
         constant: whether to seek only patterns that are the same in all frames.
     """
     height, width = source.shape[1:3]
-    rows, columns = map(_searched, between_bars(source), (height, width))
+    rows, columns = map(_searched, between_bars(source), (height, width), strict=True)
     if min(source[0, rows, columns].shape[:2]) < SMALLEST:
         return ClipArtefacts()
     result = ClipArtefacts(checked=["grid", "checkerboard", "blocks", "tile_seam"])

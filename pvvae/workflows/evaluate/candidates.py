@@ -90,7 +90,7 @@ def _source(listing: Path, row: ListRow, files: Mapping[str, Path]) -> Source:
         return Source(path=path, name=name, label=label)
     try:
         begin, end = (int(float(row[key] or "")) for key in ("time_start", "time_end"))
-    except (KeyError, ValueError, OverflowError):
+    except KeyError, ValueError, OverflowError:
         raise ConfigError(
             f"{listing}: {row[KINETICS]} has no time_start and time_end in whole seconds"
         ) from None
@@ -216,7 +216,7 @@ class Candidates(ABC):
             before[self.sources[i]] += 1
         return sorted(order, key=rounds.__getitem__)
 
-    def in_windows(self, *, frames: int, stride: int, fps: float | None) -> "Candidates":
+    def in_windows(self, *, frames: int, stride: int, fps: float | None) -> Candidates:
         """Split each video in shards into consecutive clips; a plain file stays one clip."""
         return self
 

@@ -119,7 +119,7 @@ class EndpointErrors:
     near: tuple[int, ...]
     """Pixels with an error below 1, 3 and 5."""
 
-    def __add__(self, other: "EndpointErrors") -> "EndpointErrors":
+    def __add__(self, other: EndpointErrors) -> EndpointErrors:
         near = tuple(a + b for a, b in zip(self.near, other.near, strict=True))
         return EndpointErrors(self.total + other.total, self.pixels + other.pixels, near)
 

@@ -8,7 +8,6 @@ from collections.abc import Callable
 from contextlib import suppress
 from dataclasses import asdict, dataclass, replace
 from pathlib import Path
-from typing import TypeVar
 
 import torch
 
@@ -39,8 +38,6 @@ from pvvae.workflows.plan.training_configs import Training
 
 NO_WORK = ("run", "init", "tracking", "seed", "tuning")
 """Config keys that do not affect the expected cost, and are left out of the cache key."""
-
-PlainT = TypeVar("PlainT")
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -139,7 +136,7 @@ def training_cost(
     return cost
 
 
-def cached(name: object, compute: Callable[[], PlainT]) -> PlainT:
+def cached[PlainT](name: object, compute: Callable[[], PlainT]) -> PlainT:
     """The result of ``compute``, which is kept under ``name`` until the source files change.
 
     Both must be JSON data.

@@ -6,7 +6,7 @@ from collections import Counter
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass
-from typing import Any, ClassVar, NamedTuple, TypeVar
+from typing import Any, ClassVar, NamedTuple
 
 import torch
 import torch.nn.functional as F
@@ -20,10 +20,9 @@ from pvvae.workflows.plan.floors import Operator, fused_norms
 from pvvae.workflows.plan.storages import LiveStorages, SavedActivations
 
 aten = torch.ops.aten
-Network = TypeVar("Network", bound=nn.Module)
 
 
-def cast_parameters(network: Network, dtype: torch.dtype) -> Network:
+def cast_parameters[Network: nn.Module](network: Network, dtype: torch.dtype) -> Network:
     """Cast the parameters in place and leave the buffers alone, as DeepSpeed does.
 
     ``network.to(dtype)`` casts buffers too, which hides a layer that mixes the two precisions.

@@ -42,7 +42,7 @@ class DenoiserRehearsal:
     @classmethod
     def of(
         cls, config: DenoiserTrainingConfig, *, encoder: Backbone | None = None
-    ) -> "DenoiserRehearsal":
+    ) -> DenoiserRehearsal:
         """Build the network as the stage does; ``encoder`` is built already.
 
         Raises:

@@ -58,7 +58,7 @@ class Limits(NamedTuple):
     """The channel count at which a convolution runs at half speed; 0 assumes no slowdown."""
 
     @classmethod
-    def of(cls, device: Device) -> "Limits":
+    def of(cls, device: Device) -> Limits:
         """The assumed limits of a GPU."""
         peak = OF_PEAK * device.bf16_flops
         return cls(peak, peak / 2, OF_BANDWIDTH * BANDWIDTH.get(device.name, torch.inf), LAUNCH)

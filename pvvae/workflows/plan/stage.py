@@ -207,7 +207,7 @@ def _vae_stage(config: VAETrainingConfig, stored: StoredClips, *, freeze_encoder
 
 
 def _denoiser_stage(
-    config: "DenoiserTrainingConfig", encoder: Backbone | None, grid: tuple[int, int, int] | None
+    config: DenoiserTrainingConfig, encoder: Backbone | None, grid: tuple[int, int, int] | None
 ) -> Stage:
     from pvvae.pretrained.text_encoder import encoder_size
     from pvvae.workflows.plan.denoiser_rehearsal import DenoiserRehearsal, latent_bucket

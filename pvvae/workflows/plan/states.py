@@ -35,7 +35,7 @@ class Sizes:
     @classmethod
     def of(
         cls, network: nn.Module, config: EngineConfig, optimizer: OptimizerConfig | None = None
-    ) -> "Sizes":
+    ) -> Sizes:
         """Sizes of a network as it enters its engine, frozen or not."""
         parameters = list(network.parameters())
         return cls(

@@ -4,14 +4,14 @@ A VAE's training process plans its own steps. So the planner imports the denoise
 the branches that have a denoiser's config.
 """
 
-from typing import TYPE_CHECKING, TypeAlias, TypeGuard
+from typing import TYPE_CHECKING, TypeGuard
 
 from pvvae.vae.config import VAETrainingConfig
 
 if TYPE_CHECKING:
     from pvvae.denoiser.config import DenoiserTrainingConfig
 
-Training: TypeAlias = "VAETrainingConfig | DenoiserTrainingConfig"
+type Training = VAETrainingConfig | DenoiserTrainingConfig
 
 
 def is_training(config: object) -> TypeGuard[Training]:

@@ -30,7 +30,7 @@ class VAERehearsal:
     objective: Objective
 
     @classmethod
-    def of(cls, config: VAETrainingConfig, *, freeze_encoder: bool) -> "VAERehearsal":
+    def of(cls, config: VAETrainingConfig, *, freeze_encoder: bool) -> VAERehearsal:
         """Build the networks as the stage does.
 
         Raises:

@@ -134,7 +134,7 @@ def read_headers_of_all(
             except OSError:  # not there, or removed by the call that ended last
                 yield start, some
             else:
-                found[start] = list(map(_header, some, known))
+                found[start] = list(map(_header, some, known, strict=True))
 
     helpers = min(processes, len(jobs) - 1)
     done = work_off(left(), partial(read_job, settings, check), processes=helpers)

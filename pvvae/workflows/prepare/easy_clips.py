@@ -75,7 +75,7 @@ class MovingClip:
         """How easy the clip is to learn: its lowest ``rough_recall`` score at training size."""
         return min(rough_recall(_reduced(self.frames, LARGER)))
 
-    def distance(self, other: "MovingClip") -> float:
+    def distance(self, other: MovingClip) -> float:
         """The RMS distance to another clip in levels, or of their first frames if smaller.
 
         It is 0 if they share a frame.
@@ -263,10 +263,10 @@ class PickedClips:
         write_json(run / ORIGINS, {**formats.stamp(), "origins": list(self.origins.items())})
 
     @classmethod
-    def read(cls, run: Path) -> "PickedClips":
+    def read(cls, run: Path) -> PickedClips:
         """Load the clips from a run of pick_clips; raise ConfigError if it lacks them."""
         origins = formats.check(read_object(run / ORIGINS), run / ORIGINS)["origins"]
         try:
             return cls(dict(origins), np.load(run / FRAMES))
-        except (OSError, ValueError, EOFError):
+        except OSError, ValueError, EOFError:
             raise ConfigError(f"{run / FRAMES}: cannot be read; delete {run} and repeat") from None

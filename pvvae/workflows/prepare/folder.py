@@ -289,7 +289,7 @@ class FolderPacker:
         """Try to become the one cooperating call that finishes the pack; True on success."""
         try:
             (self._rest / LAST).mkdir()
-        except (FileExistsError, FileNotFoundError):  # another is at it, or has done it
+        except FileExistsError, FileNotFoundError:  # another is at it, or has done it
             return False
         return True
 

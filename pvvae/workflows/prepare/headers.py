@@ -178,7 +178,7 @@ def _header(source: Source, settings: PackSettings, check: Check) -> Header:
     return Header(source, _key(source), clips, frames, size=known.size, fps=known.fps)
 
 
-def _in_frames(source: Source, seconds: tuple[float, float | None], known: "_Length") -> Source:
+def _in_frames(source: Source, seconds: tuple[float, float | None], known: _Length) -> Source:
     """Convert a part's seconds to frames. A file that is already trimmed to it is used whole."""
     if not source.is_video_file:
         raise ConfigError(

@@ -89,7 +89,7 @@ class SourceRecord:
         return bool(self.used) and min(self.stored) > min(self.height, self.width) > 0
 
     @classmethod
-    def from_json(cls, data: dict[str, Any]) -> "SourceRecord":
+    def from_json(cls, data: dict[str, Any]) -> SourceRecord:
         """Rebuild a record from the JSON that ``unit_lines`` wrote."""
         clips = tuple(ClipPlace(*clip) for clip in data["clips"])
         tuples = {name: tuple(data[name]) for name in ("cuts", "looks", "stored", "reasons")}

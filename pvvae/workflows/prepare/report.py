@@ -32,7 +32,7 @@ class LimitEffects:
     """Shorter side of each source that is smaller than its clips."""
 
     @classmethod
-    def of(cls, records: Iterable[SourceRecord], settings: PackSettings) -> "LimitEffects":
+    def of(cls, records: Iterable[SourceRecord], settings: PackSettings) -> LimitEffects:
         """Collect the effects of the limits in a single pass over the records."""
         total, small, shots, enlarged = 0, [], [], []
         for record in records:

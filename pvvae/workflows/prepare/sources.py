@@ -196,13 +196,13 @@ class Source:
         """All of its captions; there may be none."""
         return distinct((self.caption, *self.other_captions))
 
-    def captioned(self, captions: Iterable[str]) -> "Source":
+    def captioned(self, captions: Iterable[str]) -> Source:
         """This source with its captions replaced by ``captions``."""
         if (texts := distinct(captions)) == self.captions:
             return self
         return replace(self, caption=texts[0] if texts else "", other_captions=texts[1:])
 
-    def among(self, listed: Mapping[str, "Source"]) -> "Source":
+    def among(self, listed: Mapping[str, Source]) -> Source:
         """Resolve a name clash with ``listed``: merge with an earlier row of the same clip, or
         rename this source if that row is another segment with the same start."""
         if (earlier := listed.get(self.name)) is None:
@@ -290,7 +290,7 @@ class FoundSources:
     other_formats: tuple[Path, ...] = ()
     """Files that seem to be annotations, in a format that is not read."""
 
-    def with_faults(self, faults: Iterable[Fault]) -> "FoundSources":
+    def with_faults(self, faults: Iterable[Fault]) -> FoundSources:
         """A copy with ``faults`` added. Only a file's first fault of each severity is kept."""
         first: dict[tuple[str, str], Fault] = {}
         for fault in (*self.faults, *faults):
@@ -305,7 +305,7 @@ class FoundSources:
             if fault.severity == "required":
                 raise ConfigError(f"{fault.text}; to go on without it, add --skip-unreadable")
 
-    def using(self, paths: Iterable[Path]) -> "FoundSources":
+    def using(self, paths: Iterable[Path]) -> FoundSources:
         """A copy in which ``paths`` are no longer counted as skipped files."""
         rest = self.passed_over - Counter(path.suffix.lower() for path in paths)
         notes = (told(rest) if note == told(self.passed_over) else note for note in self.notes)

@@ -6,23 +6,21 @@ from collections.abc import Callable, Iterable, Iterator
 from functools import partial
 from itertools import islice
 from multiprocessing import connection, get_context
-from typing import Any, TypeVar
+from typing import Any
 
 from pvvae.errors import ConfigError
 from pvvae.run.processes import end_with_parent
 
-J = TypeVar("J")
-R = TypeVar("R")
-WorkUnit = Callable[[J, Callable[[int], None]], R]
+type WorkUnit[J, R] = Callable[[J, Callable[[int], None]], R]
 """A function that does one job, and may report its progress through its second argument."""
 
 
-def _again(job: J, at: int, status: int) -> J:
+def _again[J](job: J, at: int, status: int) -> J:
     """Retry the job unchanged."""
     return job
 
 
-def work_off(
+def work_off[J, R](
     jobs: Iterable[J],
     work: WorkUnit[J, R],
     *,
@@ -64,7 +62,7 @@ def work_off(
                 worker, job, at = busy.pop(pipe)
                 try:
                     kind, value = worker.pipe.recv()
-                except (EOFError, OSError):
+                except EOFError, OSError:
                     job = after_death(job, at, worker.end())
                     worker = _Worker(work)
                     worker.pipe.send(job)

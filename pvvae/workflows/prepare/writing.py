@@ -51,7 +51,7 @@ class Mark(NamedTuple):
     tars: int
     samples: int
     offset: int
-    digest: "hashlib._Hash"
+    digest: hashlib._Hash
 
 
 class ShardWriter:

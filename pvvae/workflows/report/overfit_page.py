@@ -100,7 +100,9 @@ def _table(outputs: Sequence[Output], controls: Sequence[Output]) -> str:
         return f"{rounded_down(value)}{needs}" if math.isfinite(least) else ""
 
     def row(one: Output, result: str) -> str:
-        scores = list(map(score, one.worst, one.needed, NEEDED)) if one.worst else [""] * 3
+        scores = (
+            list(map(score, one.worst, one.needed, NEEDED, strict=True)) if one.worst else [""] * 3
+        )
         cells = "".join(f"<td>{cell}</td>" for cell in (*scores, result))
         about = escape(one.fault or one.untested or one.what)
         return f"<tr><th>{one.stage}<small>{about}</small></th>{cells}</tr>"

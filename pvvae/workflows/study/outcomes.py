@@ -83,7 +83,7 @@ class RateChoice:
     """The validation score at each rate; None where the run diverged."""
 
     @classmethod
-    def of(cls, plain: Mapping[str, Any]) -> "RateChoice":
+    def of(cls, plain: Mapping[str, Any]) -> RateChoice:
         """The choice that was stored as ``plain``."""
         scores = tuple(None if score is None else float(score) for score in plain["scores"])
         rates = tuple(float(rate) for rate, _ in zip(plain["rates"], scores, strict=True))

@@ -34,7 +34,9 @@ def text_keys(hint, key=""):
     """The keys that hold text, apart from those of registered networks and losses."""
     if hint is str:
         yield key
-    elif dataclasses.is_dataclass(hint) and hint not in registry.families():
+    elif isinstance(hint, type) and dataclasses.is_dataclass(hint):
+        if hint in registry.families():
+            return
         for one in dataclasses.fields(hint):
             yield from text_keys(ranges.hints_of(hint)[one.name], f"{key}.{one.name}".lstrip("."))
     for inner in get_args(hint)[get_origin(hint) is dict :]:

@@ -3,12 +3,13 @@
 import errno
 import fcntl
 import os
-import select
 import signal
 import subprocess
 import sys
+from contextlib import suppress
 from pathlib import Path
 
+import psutil
 import pytest
 
 from pvvae.errors import ConfigError
@@ -52,14 +53,9 @@ def start(how: str, folder: Path) -> tuple[subprocess.Popen[str], int]:
 
 
 def wait_for(child: int) -> None:
-    """Until a process that is no child of ours is gone; the kernel says when."""
-    try:
-        descriptor = os.pidfd_open(child)
-    except ProcessLookupError:
-        return
-    ready, _, _ = select.select([descriptor], [], [], 60)
-    os.close(descriptor)
-    assert ready, f"process {child} still runs"
+    """Until a process that is no child of ours is gone."""
+    with suppress(psutil.NoSuchProcess):
+        psutil.Process(child).wait(60)
 
 
 @pytest.mark.parametrize("number", [signal.SIGKILL, signal.SIGTERM, signal.SIGINT])

@@ -236,7 +236,7 @@ class _TimedReader:
         self._reader.read(position % len(self._reader.samples), position, self._bucket, self._out)
         self.seconds.append(time.process_time() - began)
 
-    def levels_from(self, other: "_TimedReader") -> float:
+    def levels_from(self, other: _TimedReader) -> float:
         return cv2.norm(self._out.ravel(), other._out.ravel(), cv2.NORM_L1) / self._out.size
 
 

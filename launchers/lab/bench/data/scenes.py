@@ -60,7 +60,7 @@ def run(arguments: argparse.Namespace) -> dict[str, Any]:
     settings = SceneSettings(frames=frames, height=height, width=width)
     pictures = packaged_pictures()
 
-    def drawn(index: int) -> "Scene":
+    def drawn(index: int) -> Scene:
         return draw_scene(settings, seed=0, index=index, pictures=pictures)
 
     say(f"1 + {count} scenes of {arguments.clip}")

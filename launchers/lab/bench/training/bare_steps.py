@@ -107,7 +107,7 @@ class Lap:
     cpu: float
     """CPU seconds of this process's threads, which exclude waiting and other programs."""
 
-    def __sub__(self, earlier: "Lap") -> "Lap":
+    def __sub__(self, earlier: Lap) -> Lap:
         return Lap(self.seconds - earlier.seconds, self.cpu - earlier.cpu)
 
 

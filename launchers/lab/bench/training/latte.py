@@ -205,7 +205,7 @@ def table(result: Mapping[str, Any]) -> str:
     return "\n".join(lines + [f"{name}: {value:.3f}" for name, value in result["ratios"].items()])
 
 
-def _facts(subject: "Denoising", seconds: list[float]) -> dict[str, Any]:
+def _facts(subject: Denoising, seconds: list[float]) -> dict[str, Any]:
     low, _, high = statistics.quantiles(seconds * 2, n=4)
     return {
         "parameters": sum(p.numel() for p in subject.network.parameters()),
@@ -230,7 +230,7 @@ def _whole(models: Mapping[str, Mapping[str, Any]]) -> dict[str, float]:
     return {"whole step t4s16/t4s8": other / ours}
 
 
-def _builder(model: str, clip: tuple[int, ...], latents: str) -> "Callable[[], Backbone]":
+def _builder(model: str, clip: tuple[int, ...], latents: str) -> Callable[[], Backbone]:
     """A builder for the named VAE, after checking that it has the strides of ``latents``.
 
     Raises:
@@ -249,7 +249,7 @@ def _builder(model: str, clip: tuple[int, ...], latents: str) -> "Callable[[], B
 
 
 def _encoding(
-    backbone: "Backbone", clip: tuple[int, ...], *, dtype: "torch.dtype", rounds: int
+    backbone: Backbone, clip: tuple[int, ...], *, dtype: torch.dtype, rounds: int
 ) -> float:
     """Median seconds to encode clips (B, 3, T, H, W), after one warm-up round."""
     import torch

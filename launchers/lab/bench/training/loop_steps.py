@@ -94,7 +94,7 @@ def _config(name: str, folder: Path, steps: int) -> tuple[Any, str]:
     return program.load(CONFIGS / f"{name}/predictive.yaml", [*own, *words])[1], "predictive"
 
 
-def _alternating(config: Any, run: "Run") -> "Alternating":
+def _alternating(config: Any, run: Run) -> Alternating:
     from launchers.lab.bench.training.bare_steps import Alternating, BareDenoiser, BareVAE
     from pvvae.denoiser.config import DenoiserTrainingConfig
     from pvvae.denoiser.trainer import DenoiserTrainer

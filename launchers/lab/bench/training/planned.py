@@ -130,7 +130,7 @@ def _configs(size: str, *, on_cpu: bool) -> dict[str, Any]:
     return found | {"latte": latte.load()}
 
 
-def _limits() -> "Limits":
+def _limits() -> Limits:
     import torch
 
     from pvvae import distributed

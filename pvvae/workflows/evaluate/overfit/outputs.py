@@ -57,7 +57,7 @@ class PredictionTask:
     """Whether training drew the dropped groups for each clip, which takes another code path."""
 
     @classmethod
-    def of(cls, run: Path, *, frames: int) -> "PredictionTask | None":
+    def of(cls, run: Path, *, frames: int) -> PredictionTask | None:
         """The task for a run's VAE; None if its objective does not ask for dropped groups."""
         vae = load_vae(run).to(distributed.device())
         plain = read_config(run)["objective"]

@@ -53,7 +53,7 @@ class Output:
     fault: str = ""
     """An error that fails the stage regardless of its scores; empty if there is none."""
     trains_vae: bool = False
-    before: "Output | None" = None
+    before: Output | None = None
     """The output that it builds on; None if it starts from the source frames."""
     tolerance: float = PASSING_ON
     """How far its scores may fall below those of ``before`` without blame."""

@@ -10,7 +10,7 @@ import time
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 TOLERANCE = 0.5
 """Cores by which demand may exceed the machine's. Ours: system services take a tenth or two."""
@@ -111,10 +111,7 @@ def spread(name: str, seconds: Sequence[float], *, each: float = 1.0) -> dict[st
     return {f"{name}_low": low, f"{name}_high": high}
 
 
-Sample = TypeVar("Sample")
-
-
-def interleaved(
+def interleaved[Sample](
     candidates: Mapping[str, Callable[[], Sample]],
     *,
     warmup: int,

@@ -220,7 +220,7 @@ class SpeedConfig(ClipShape, RunConfig):
         """The dtype in which the networks compute."""
         return torch.bfloat16 if self.precision == "bf16" else torch.float32
 
-    def build(self) -> "tuple[Backbone, int]":
+    def build(self) -> tuple[Backbone, int]:
         """The backbone, on the CPU in fp32, and the parameters of its VAE.
 
         Raises:

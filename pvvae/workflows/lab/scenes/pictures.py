@@ -56,7 +56,7 @@ class Pictures:
     earlier: Callable[[], Iterable[Frames]] | None = field(default=None, compare=False, repr=False)
     """Reads the same files as an earlier release did."""
 
-    def matching(self, digest: object) -> "Pictures":
+    def matching(self, digest: object) -> Pictures:
         """These pictures as an earlier release read them, if that gives a stored digest."""
         if digest in (None, self.digest) or self.earlier is None:
             return self
@@ -64,7 +64,7 @@ class Pictures:
         return earlier if earlier.digest == digest else self
 
     @classmethod
-    def of(cls, images: Iterable[Frames]) -> "Pictures":
+    def of(cls, images: Iterable[Frames]) -> Pictures:
         """Pictures with their digest."""
         images = tuple(images)
         digest = hashlib.sha256()

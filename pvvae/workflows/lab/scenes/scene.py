@@ -6,7 +6,7 @@ So turning and scaling is one multiplication, and its inverse a division.
 
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
-from typing import Annotated, TypeVar
+from typing import Annotated
 
 import numpy as np
 from numpy.typing import NDArray
@@ -74,7 +74,6 @@ PERIOD = 32
 SURGE = 0.8
 """The relative amplitude of that change of speed. Ours: below 1, so that nothing stops."""
 
-NumberT = TypeVar("NumberT", np.float64, np.complex128)
 Values = NDArray[np.float64]
 Path = NDArray[np.complex128]
 """Positions x + iy, one a frame."""
@@ -120,7 +119,7 @@ def surging(phase: float, *, frames: int) -> Values:
     return time
 
 
-def sum_up(steps: NDArray[NumberT]) -> NDArray[NumberT]:
+def sum_up[NumberT: (np.float64, np.complex128)](steps: NDArray[NumberT]) -> NDArray[NumberT]:
     """The cumulative sum (frames,) of the steps between frames, starting at 0."""
     return np.concatenate([np.zeros(1, steps.dtype), np.cumsum(steps)])
 

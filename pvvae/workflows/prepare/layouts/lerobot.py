@@ -47,7 +47,7 @@ def fitted_to_files(episodes: Sequence[Source]) -> tuple[list[Source], list[str]
     for path, times in tracked(files.items(), "checking times of episodes", total=len(files)):
         try:
             video = probe(path)
-        except (ConfigError, OSError):
+        except ConfigError, OSError:
             continue  # named with its reason among the rejects
         if not (video.frames and video.fps):
             continue
@@ -279,7 +279,7 @@ def _video(info: Info, row: Row, camera: str) -> Path:
         fields |= {n: _whole(row, f"videos/{camera}/{n}") for n in ("chunk_index", "file_index")}
     try:
         path = _absolute(info.root / info.video_path.format(video_key=camera, **fields))
-    except (LookupError, ValueError, TypeError, AttributeError):
+    except LookupError, ValueError, TypeError, AttributeError:
         path = None
     if path is None or not path.is_relative_to(info.root):
         raise ConfigError(

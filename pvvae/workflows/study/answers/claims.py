@@ -10,7 +10,7 @@ from pvvae.workflows.study.outcomes import arm_name
 from pvvae.workflows.study.spec.entries import ClaimEntry, Measure, references
 from pvvae.workflows.study.spec.study import Study
 from pvvae.workflows.study.statistics.correlation import LEVEL, Estimate, Relation, relation
-from pvvae.workflows.study.statistics.effects import Effect, P, paired_effect
+from pvvae.workflows.study.statistics.effects import Effect, paired_effect
 from pvvae.workflows.study.wording import (
     capitalised,
     decimals,
@@ -176,7 +176,7 @@ def _placed(
     }
 
 
-def effect_of(
+def effect_of[P: (int, tuple[int, str])](
     measure: Measure, values: Mapping[P, float], others: Mapping[P, float]
 ) -> Effect | None:
     """The paired effect, as a relative change where meaningful; None without a common seed."""

@@ -78,7 +78,7 @@ class PowerSum:
     knee: float
     """Residual beyond which the penalty is linear."""
 
-    def of(self, rows: Rows) -> "PowerSum":
+    def of(self, rows: Rows) -> PowerSum:
         """The same problem for some of the runs."""
         return replace(self, logs=self.logs[rows], losses=self.losses[rows])
 

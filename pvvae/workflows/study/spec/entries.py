@@ -203,7 +203,7 @@ class MeasureEntry(ValueReference):
     def _entry(self) -> ScoreEntry | None:
         return score_entry(self.value, held_out=self.of is not None)
 
-    def measure(self, name: str) -> "Measure":
+    def measure(self, name: str) -> Measure:
         """Complete the entry with the label, unit and direction from the score catalog."""
         entry, label, unit, better = self._entry, self.label, self.unit, self.better
         if entry is not None:
@@ -361,7 +361,7 @@ def fractions(key: str, parts: tuple[Part, ...]) -> list[Fraction]:
             if "e" in str(part).lower() and isinstance(part, str):  # 1e999999 would take minutes
                 raise ValueError
             found.add(value := Fraction(str(part)))
-        except (ValueError, ZeroDivisionError):
+        except ValueError, ZeroDivisionError:
             value = Fraction(0)
         if not 0 < value <= 1000:
             raise ConfigError(f"{key}: takes fractions such as 1/3 or 0.5, got {quoted(part)}")

@@ -139,7 +139,7 @@ class Task:
     """Stage to address of the runs that it builds on."""
     sweep: Sweep | None = None
     """The sweep that chooses its learning rate, overriding that of ``sets`` and ``plain``."""
-    before: tuple["Task", ...] = field(default=(), compare=False, repr=False)
+    before: tuple[Task, ...] = field(default=(), compare=False, repr=False)
     """Until the rate is chosen: the runs of the sweep, after those that they build on."""
 
     @property

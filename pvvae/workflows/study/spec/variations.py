@@ -9,7 +9,7 @@ import itertools
 import math
 from collections.abc import Mapping
 from dataclasses import dataclass, replace
-from typing import Any, TypeVar
+from typing import Any
 
 from pvvae.errors import ConfigError
 from pvvae.run.data_seen import value_at
@@ -113,7 +113,6 @@ SEED = 0
 SPLIT_COMMAND = "pvvae data subset {clips} --fraction 1/10 --videos --split --out {run}"
 FEWEST_CLIPS = 32
 """Validation clips of a VAE's sweep, if the stage itself takes fewer. Ours."""
-S = TypeVar("S", bound=DeclaredStudy)
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -135,7 +134,7 @@ def identity(addresses: tuple[str, ...], *, prediction: bool) -> tuple[str, ...]
     return (*addresses, "prediction") if prediction else addresses
 
 
-def with_sweep_stages(study: S) -> S:
+def with_sweep_stages[S: DeclaredStudy](study: S) -> S:
     """The study with the stages that its sweeps add.
 
     Raises:

@@ -16,7 +16,6 @@ of one run, are averaged first and count once.
 import math
 from collections.abc import Mapping
 from dataclasses import dataclass
-from typing import TypeVar
 
 import numpy as np
 from numpy.typing import NDArray
@@ -27,7 +26,6 @@ from pvvae.metrics.intervals import LEVEL, ConfidenceInterval, mean_interval
 Floats = NDArray[np.float64]
 Pair = int | tuple[int, str]
 """What two runs have in common: a seed, or a seed and a value of another factor."""
-P = TypeVar("P", int, tuple[int, str])
 POWER = 0.8
 """Probability with which a study finds the effect that it reports as detectable; the usual one."""
 
@@ -86,7 +84,7 @@ class Effect:
         return _change(float(error * nctdtrinc(freedom, 1 - POWER, quantile)), self.relative)
 
 
-def paired_effect(
+def paired_effect[P: (int, tuple[int, str])](
     arm: Mapping[P, float], against: Mapping[P, float], *, relative: bool
 ) -> Effect | None:
     """The mean change from ``against`` to ``arm``; None if they have no pair of runs in common.

@@ -144,7 +144,9 @@ def test_gradients_are_exactly_those_of_a_slice_for_each_sequence(name, monkeypa
         return torch.cat([x[run.begin : run.end] for run in mask.runs])
 
     monkeypatch.setattr(IntervalMask, "without_hidden", sliced)
-    assert all(map(torch.equal, found, with_gradients(Textbook()(*parts, mask), parts)))
+    assert all(
+        map(torch.equal, found, with_gradients(Textbook()(*parts, mask), parts), strict=True)
+    )
 
 
 @pytest.mark.parametrize("name", ["causal", "packed"])

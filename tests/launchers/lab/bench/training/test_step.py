@@ -32,7 +32,7 @@ def test_the_plain_loop_trains_the_peer(tmp_path):
     loop = PlainLoop(program.load(CONFIG, words)[1], str(tmp_path / "wan.yaml"))
     before = [p.detach().clone() for p in loop._vae.encoder.conv_in.parameters()]
     assert loop.step(0) > 0
-    assert not any(map(torch.equal, before, loop._vae.encoder.conv_in.parameters()))
+    assert not any(map(torch.equal, before, loop._vae.encoder.conv_in.parameters(), strict=True))
 
 
 @pytest.mark.usefixtures("group")
