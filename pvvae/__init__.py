@@ -21,6 +21,6 @@ import sys
 
 from pvvae.packages import ClashGuard
 
-__version__ = "0.9.0"
+__version__ = "0.10.0"
 
 sys.meta_path.insert(0, ClashGuard())
