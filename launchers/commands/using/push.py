@@ -21,7 +21,8 @@ if TYPE_CHECKING:
 EXAMPLE = """\
 examples:
   pvvae push runs/lapped/cpu/vae someone/my-vae --dry-run     lists the files and the model card
-  pvvae push runs/lapped/cpu/vae someone/my-vae --private
+  pvvae push runs/lapped/cpu/vae someone/my-vae               only you can see it
+  pvvae push runs/lapped/cpu/vae someone/my-vae --public      everyone can see it
   pvvae reconstruct in.mp4 out.mp4 --run hub:someone/my-vae   from anywhere
 
 Uploads weights, config.json and a model card with the run's stages, commands and results. You can
@@ -60,10 +61,18 @@ def add(commands: Commands) -> None:
         metavar="N",
         help="take the checkpoint of this step; default: the newest",
     )
-    push.add_argument(
-        "--private",
+    readers = push.add_mutually_exclusive_group()
+    readers.add_argument(
+        "--public",
         action="store_true",
-        help="make the repository private if this command creates it",
+        help="create a public repository, or upload to one that is public already",
+    )
+    readers.add_argument(
+        "--private",
+        action="store_false",
+        dest="public",
+        default=False,
+        help="upload only to a private repository, which is the default",
     )
     add_generator_options(push)
     push.add_argument("--dry-run", action="store_true", help="print what would be sent")
@@ -99,9 +108,10 @@ def _push(arguments: argparse.Namespace) -> int:
             print(card)
             for path in sorted(path for path in folder.rglob("*") if path.is_file()):
                 print(f"{path.relative_to(folder)}: {path.stat().st_size / 1e6:.1f} MB")
-            arguments.made, arguments.then = "nothing was sent", ("pvvae push {run} {repo}",)
+            again = "pvvae push {run} {repo}" + " --public" * arguments.public
+            arguments.made, arguments.then = "nothing was sent", (again,)
             return 0
-        print(_send_folder(folder, repo, private=arguments.private, message=message))
+        print(_send_folder(folder, repo, public=arguments.public, message=message))
     if generates:
         arguments.then = ("pvvae sample --run hub:{repo}",)
     use = "sample" if generates else "reconstruct in.mp4 out.mp4"
@@ -150,18 +160,32 @@ def _check_hub_id(repo: str) -> None:
         raise ConfigError(f"{shown(repo)}: a repository of the hub is written OWNER/NAME")
 
 
-def _send_folder(folder: Path, repo: str, *, private: bool, message: str) -> str:
+def _send_folder(folder: Path, repo: str, *, public: bool, message: str) -> str:
     """Upload ``folder`` to a repository, which is created if needed. Return the commit's URL.
 
     Raises:
-        ConfigError: if the hub cannot be reached, or does not let one write there.
+        ConfigError: if the hub cannot be reached, does not let one write there, or has the
+            repository with other readers than ``public`` asks for.
     """
     from huggingface_hub import HfApi
 
     from pvvae.pretrained.vae_folder import hub_errors
 
     api = HfApi()
-    with hub_errors(f"{repo}: the upload failed; if you are not logged in, run `hf auth login`"):
-        api.create_repo(repo, private=private, exist_ok=True)
+    failed = f"{repo}: the upload failed; if you are not logged in, run `hf auth login`"
+    with hub_errors(failed):
+        api.create_repo(repo, private=not public, exist_ok=True)
+        is_public = not api.model_info(repo).private  # one that exists has kept its setting
+    if is_public and not public:
+        raise ConfigError(
+            f"{repo}: this repository is public, so nothing was sent; add --public to publish the "
+            "model with its commands and data paths, or name another repository"
+        )
+    if public and not is_public:
+        raise ConfigError(
+            f"{repo}: this repository is private, so nothing was sent; leave out --public, or "
+            "make it public in its settings on the hub"
+        )
+    with hub_errors(failed):
         commit = api.upload_folder(repo_id=repo, folder_path=folder, commit_message=message)
     return str(commit.commit_url)

@@ -51,6 +51,7 @@ class Hub:
     def __init__(self) -> None:
         self.files: dict[str, dict[str, bytes]] = {}
         """Content by name, by repository."""
+        self.private: set[str] = set()
         self.requests: list[str] = []
         self._online = mock.patch.dict(os.environ, PVVAE_OFFLINE="0")
         self._server = ThreadingHTTPServer(("127.0.0.1", 0), _Handler)
@@ -92,7 +93,8 @@ class _Handler(BaseHTTPRequestHandler):
                 ]
                 return self._answer(200, entries)
             siblings = [{"rfilename": name} for name in known]
-            return self._answer(200, {"id": found["name"], "sha": COMMIT, "siblings": siblings})
+            facts = {"id": found["name"], "sha": COMMIT, "siblings": siblings}
+            return self._answer(200, facts | {"private": found["name"] in self._hub.private})
         return self._answer(404, {"error": path})
 
     def do_POST(self) -> None:
@@ -101,6 +103,9 @@ class _Handler(BaseHTTPRequestHandler):
         if path == "/api/repos/create":
             asked = json.loads(body)
             name = "/".join(filter(None, (asked.get("organization"), asked["name"])))
+            is_private = asked.get("private") or asked.get("visibility") == "private"
+            if is_private and name not in self._hub.files:
+                self._hub.private.add(name)
             self._hub.files.setdefault(name, {})
             return self._answer(200, {"url": f"{self._hub.address}/{name}"})
         if path == "/api/validate-yaml":

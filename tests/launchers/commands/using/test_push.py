@@ -1,5 +1,6 @@
 """A trained VAE goes to a hub with its card, and comes back from there wherever a run may stand."""
 
+import re
 from pathlib import Path
 
 import pytest
@@ -9,6 +10,7 @@ from launchers import cli
 from pvvae.run.folder import read_config
 from tests.launchers.squares import moving_squares
 from tests.pvvae.diffusers.hub import Hub
+from tests.support.hub_files import client_of
 from tests.support.processes import run_python
 
 SEND_AND_USE = """
@@ -48,6 +50,26 @@ def test_a_hub_has_weights_and_card_and_gives_them_to_other_commands(
     files = hub.files["someone/toy"]
     assert {"config.json", "diffusion_pytorch_model.safetensors", "README.md"} <= set(files)
     assert "--run hub:someone/toy" in files["README.md"].decode()
+
+
+WHO_READS = """
+import sys
+from launchers import cli
+
+for words in ("new", "open --public", "old", "old --private", "new --public"):
+    print("status", cli.main(["push", sys.argv[1], *f"someone/{words}".split()]))
+"""
+
+
+def test_nothing_is_published_unless_the_command_says_so(vae_run, tmp_path):
+    with Hub() as hub:
+        hub.files["someone/old"] = {}
+        settings = client_of(hub, tmp_path) | {"HF_TOKEN": "none"}
+        done = run_python(["-c", WHO_READS, vae_run], env=settings)
+    assert re.findall(r"status (\d)", done.stdout) == list("00222"), done.stderr
+    assert hub.private == {"someone/new"}
+    assert {name for name, files in hub.files.items() if files} == {"someone/new", "someone/open"}
+    assert done.stderr.count("is public, so nothing was sent; add --public") == 2
 
 
 def test_a_hub_that_cannot_be_reached_is_one_line(vae_run: Path, tmp_path: Path) -> None:
