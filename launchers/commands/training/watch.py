@@ -15,10 +15,11 @@ Seconds = Annotated[int, Range(1, 3600)]
 
 EXAMPLE = """\
 examples:
-  pvvae watch runs                      http://127.0.0.1:8765/, updated while runs are in progress
+  pvvae watch runs                      prints the address of a page that follows the runs
   ssh -L 8765:localhost:8765 CLUSTER    on your computer, to see the page of a cluster
 
-Only reads the run folders. The page is visible to others on the network only with --host.
+Only reads the run folders. The address ends in a random token, without which nobody can open the
+page. Other machines can reach it only with --host.
 """
 
 
@@ -73,6 +74,7 @@ def _watch(arguments: argparse.Namespace) -> int:
     with serve(
         arguments.runs, host=arguments.host, port=arguments.port, every=arguments.every
     ) as server:
-        print(f"http://{arguments.host}:{server.server_port}/    Ctrl-C ends it", flush=True)
+        address = f"http://{arguments.host}:{server.server_port}{server.root}"
+        print(f"{address}    Ctrl-C ends it", flush=True)
         server.serve_forever()
     return 0

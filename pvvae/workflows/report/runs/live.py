@@ -1,11 +1,13 @@
 """The live report: a local server of one page, rebuilt as runs go on.
 
 It serves only that page and a digest of the runs' state. No URL is ever mapped to a path on disk,
-and nothing is written.
+and nothing is written. Every user of a machine can reach its ports, so the address has a random
+token, without which the server gives nothing.
 """
 
 import hashlib
 import os
+import secrets
 import threading
 import time
 from collections.abc import Iterator
@@ -107,10 +109,10 @@ def _entries(folder: Path) -> Iterator[str]:
 
 
 class _Handler(BaseHTTPRequestHandler):
-    """Serves the page at ``/`` and its digest at ``/state``."""
+    """Serves the page at ``/TOKEN/`` and its digest at ``/TOKEN/state``."""
 
-    def __init__(self, page: LivePage, hosts: set[str], *inputs: object) -> None:
-        self._page, self._hosts = page, hosts
+    def __init__(self, page: LivePage, hosts: set[str], root: str, *inputs: object) -> None:
+        self._page, self._hosts, self._root = page, hosts, root
         super().__init__(*inputs)  # type: ignore[arg-type]
 
     def do_GET(self) -> None:
@@ -123,9 +125,11 @@ class _Handler(BaseHTTPRequestHandler):
         # Refuse another site's name that resolves to this machine (DNS rebinding).
         if self._hosts and self.headers.get("Host", "") not in self._hosts:
             self.send_error(403, "the request names another host")
-        elif self.path == "/":
+        elif not secrets.compare_digest(self.path[: len(self._root)].encode(), self._root.encode()):
+            self.send_error(403, "open the whole address that pvvae watch has printed")
+        elif self.path == self._root:
             self._send(self._page.html(), "text/html", body=body)
-        elif self.path == "/state":
+        elif self.path == f"{self._root}state":
             self._send(self._page.state(), "text/plain", body=body)
         else:
             self.send_error(404)
@@ -139,6 +143,7 @@ class _Handler(BaseHTTPRequestHandler):
             ("Cache-Control", "no-store"),
             ("Content-Security-Policy", POLICY),
             ("X-Content-Type-Options", "nosniff"),
+            ("Referrer-Policy", "no-referrer"),
         ):
             self.send_header(name, value)
         self.end_headers()
@@ -151,6 +156,8 @@ class _Handler(BaseHTTPRequestHandler):
 
 class _Server(ThreadingHTTPServer):
     daemon_threads = True
+    root: str
+    """The path of the page, which is a secret."""
 
     def handle_error(self, request: object, client_address: object) -> None:
         """Say nothing of a browser that closed its connection."""
@@ -170,8 +177,9 @@ def serve(runs: Path, *, host: str = "127.0.0.1", port: int = 0, every: float = 
     """
     page = LivePage(runs, every=every)
     names: set[str] = set()
+    root = f"/{secrets.token_urlsafe(16)}/"
     try:
-        server = _Server((host, port), partial(_Handler, page, names))  # type: ignore[arg-type]
+        server = _Server((host, port), partial(_Handler, page, names, root))  # type: ignore[arg-type]
     except (OSError, OverflowError) as error:
         raise ConfigError(
             f"{host}:{port}: cannot listen there ({getattr(error, 'strerror', None) or error}); "
@@ -179,4 +187,5 @@ def serve(runs: Path, *, host: str = "127.0.0.1", port: int = 0, every: float = 
         ) from None
     if host in LOOPBACK:
         names |= {f"{name}:{server.server_port}" for name in ("localhost", "127.0.0.1")}
+    server.root = root
     return server

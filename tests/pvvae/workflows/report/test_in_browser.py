@@ -197,7 +197,7 @@ def live(runs: Path, tmp_path: Path) -> Iterator[tuple[str, Path]]:
     with serve(tmp_path / "runs", every=0.2) as server:
         thread = threading.Thread(target=server.serve_forever)
         thread.start()
-        yield f"http://localhost:{server.server_port}/", tmp_path / "runs"
+        yield f"http://localhost:{server.server_port}{server.root}", tmp_path / "runs"
         server.shutdown()
         thread.join()
 

@@ -2,7 +2,6 @@
 
 import socket
 import threading
-from collections.abc import Iterator
 from http.client import HTTPConnection
 from pathlib import Path
 
@@ -16,16 +15,17 @@ from tests.pvvae.workflows.report.conftest import write_own
 
 
 @pytest.fixture(scope="module")
-def port(runs: Path) -> Iterator[int]:
+def server(runs):
     with serve(runs) as server:
         thread = threading.Thread(target=server.serve_forever)
         thread.start()
-        yield server.server_port
+        yield server
         server.shutdown()
         thread.join()
 
 
-def ask(port: int, path: str, *, how: str = "GET", host: str | None = None) -> tuple[int, str]:
+def ask(server, path, *, how="GET", host=None, root=None):
+    port, path = server.server_port, (root or server.root) + path.removeprefix("/")
     connection = HTTPConnection("127.0.0.1", port, timeout=60)
     connection.putrequest(how, path, skip_host=True)
     connection.putheader("Host", host or f"localhost:{port}")
@@ -36,14 +36,14 @@ def ask(port: int, path: str, *, how: str = "GET", host: str | None = None) -> t
     return answer.status, text
 
 
-def test_it_is_the_report_with_a_script_that_asks_for_news(port: int, runs: Path) -> None:
-    status, page = ask(port, "/")
+def test_it_is_the_report_with_a_script_that_asks_for_news(server, runs: Path) -> None:
+    status, page = ask(server, "/")
     assert status == 200
     before, _, script = page.rpartition("<script>")
     assert without_times(before) == without_times(
         report_page(runs).removesuffix("</body>\n</html>\n")
     )
-    assert f'const seen = "{ask(port, "/state")[1]}"' in script
+    assert f'const seen = "{ask(server, "/state")[1]}"' in script
 
 
 @pytest.mark.parametrize(
@@ -61,20 +61,27 @@ def test_it_is_the_report_with_a_script_that_asks_for_news(port: int, runs: Path
         "file:///etc/passwd",
     ],
 )
-def test_nothing_else_is_served(path: str, port: int) -> None:
-    status, text = ask(port, path)
+def test_nothing_else_is_served(path: str, server) -> None:
+    status, text = ask(server, path)
     assert status == 404
     assert "root:" not in text
 
 
+def test_another_user_of_the_machine_sees_nothing(server, runs):
+    with serve(runs) as other:
+        roots = ("/", other.root, server.root[:-2])
+    assert {ask(server, path, root=root)[0] for root in roots for path in ("/", "/state")} == {403}
+    assert server.root.strip("/") not in ask(server, "/", root="/")[1]
+
+
 @pytest.mark.parametrize("how", ["POST", "PUT", "DELETE", "PATCH", "OPTIONS"])
-def test_nothing_can_be_written(how: str, port: int) -> None:
-    assert ask(port, "/", how=how)[0] == 501
+def test_nothing_can_be_written(how: str, server) -> None:
+    assert ask(server, "/", how=how)[0] == 501
 
 
-def test_a_page_elsewhere_cannot_read_it_under_its_own_name(port: int) -> None:
-    assert ask(port, "/", host="evil.example:80")[0] == 403
-    assert ask(port, "/", how="HEAD") == (200, "")
+def test_a_page_elsewhere_cannot_read_it_under_its_own_name(server) -> None:
+    assert ask(server, "/", host="evil.example:80")[0] == 403
+    assert ask(server, "/", how="HEAD") == (200, "")
 
 
 def test_the_state_is_another_as_soon_as_a_run_is(tmp_path: Path) -> None:
@@ -93,7 +100,7 @@ def test_a_folder_without_runs_yet_is_a_line(tmp_path: Path) -> None:
     with serve(tmp_path) as server:
         thread = threading.Thread(target=server.handle_request)
         thread.start()
-        assert "no runs in it" in ask(server.server_port, "/")[1]
+        assert "no runs in it" in ask(server, "/")[1]
         thread.join()
 
 
@@ -102,12 +109,12 @@ def test_a_training_that_begins_beside_a_finished_one_appears(tmp_path: Path) ->
     with serve(tmp_path, every=0) as server:
         thread = threading.Thread(target=server.serve_forever)
         thread.start()
-        before, page = ask(server.server_port, "/state")[1], ask(server.server_port, "/")[1]
+        before, page = ask(server, "/state")[1], ask(server, "/")[1]
         assert 'data-run="own"' in page
         write_own(tmp_path / "own", "24gb", quality=2)
         (tmp_path / "own/24gb/finished.json").unlink()
-        assert ask(server.server_port, "/state")[1] != before
-        page = ask(server.server_port, "/")[1]
+        assert ask(server, "/state")[1] != before
+        page = ask(server, "/")[1]
         server.shutdown()
         thread.join()
     for name in ("box", "24gb"):
