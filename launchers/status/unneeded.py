@@ -81,7 +81,9 @@ class Item:
 class Survey:
     """Finds the deletable ``items`` below a folder, and why other paths are ``kept``."""
 
-    def __init__(self, folder: Path, *, keep: Collection[str] = ()) -> None:
+    def __init__(
+        self, folder: Path, *, keep: Collection[str] = (), also: Collection[str] = ()
+    ) -> None:
         self.items: list[Item] = []
         self.kept: dict[Path, str] = {}
         self._paths: dict[Path, Path] = {}  # each of these maps an input to a run that reads it
@@ -115,7 +117,7 @@ class Survey:
             if why := self._why_whole(run):
                 self.kept[run] = why
             else:
-                self.items += self._of_run(run, keep)
+                self.items += self._of_run(run, keep, also)
 
     def _is_elsewhere(self, run: Path, folder: Path) -> bool:
         """Whether a link leads out of ``folder`` to another project's run, which is left alone."""
@@ -202,12 +204,20 @@ class Survey:
                 return "its study is not finished"
         return ""
 
-    def _of_run(self, run: Path, keep: Collection[str]) -> Iterator[Item]:
+    def _of_run(self, run: Path, keep: Collection[str], also: Collection[str]) -> Iterator[Item]:
         folders = checkpoint_folders(run / "checkpoints")
         best = checkpoints.best(run / "checkpoints")
         chosen = value_at(peek_config(run), "loop.keep_steps") or ()
         for path in _saved(run):
             is_older = path != folders[-1] and "checkpoints" not in keep
+            marks: dict[str, str] = {}
+            if is_older and best and best.folder == path:
+                marks["best"] = "has the best validation score"
+            if path in folders and step_of_folder(path) in chosen:
+                marks["keep_steps"] = "is in loop.keep_steps"
+            elif path == _before_cooldown(run):
+                marks["keep_steps"] = "is needed to train for longer"
+            protecting = [name for name in marks if name not in also]
             manifest = read_manifest(path) or {}
             digest = manifest.get("digest") or digest_of(manifest.get("files"))
             why = "it is a link" * path.is_symlink() or "it is damaged" * (not manifest)
@@ -216,11 +226,11 @@ class Survey:
                 why = why or self._noted_reader([path]) or self._link_to(path)
             if why := why or _foreign(_added_files(path) if is_older else ()):
                 self.kept[path] = why
+            elif protecting:
+                options = " ".join(f"--also {name}" for name in protecting)
+                self.kept[path] = f"it {' and '.join(marks.values())} ({options} frees it)"
             elif is_older:
-                remarks = ["the best validation score"] * bool(best and best.folder == path)
-                remarks += ["abandoned after a collapse"] * (path not in folders)
-                remarks += ["in loop.keep_steps"] * (step_of_folder(path) in chosen)
-                remarks += ["needed to train for longer"] * (path == _before_cooldown(run))
+                remarks = [*marks.values(), *["abandoned after a collapse"] * (path not in folders)]
                 yield Item("checkpoints", path, "; ".join(remarks))
             elif "optimizers" not in keep and any(map(optimizer_bytes, path.glob(PARTS))):
                 yield Item("optimizers", path)
@@ -324,13 +334,17 @@ def _remove(folder: Path) -> None:
     shutil.rmtree(folder)
 
 
-def print_unneeded(folder: Path, *, keep: Collection[str], delete: bool) -> None:
+def print_unneeded(
+    folder: Path, *, keep: Collection[str], also: Collection[str] = (), delete: bool
+) -> None:
     """List what the runs below ``folder`` no longer need, and with ``delete`` delete it.
+
+    The best checkpoint and those of ``loop.keep_steps`` stay, unless ``also`` names them.
 
     Raises:
         ConfigError: if the folder has no runs, a run is damaged, or the disk refuses.
     """
-    survey, links = Survey(folder, keep=keep), Counter[tuple[int, int]]()
+    survey, links = Survey(folder, keep=keep, also=also), Counter[tuple[int, int]]()
     sizes = {}
     for item in (item for kind in LOSSES for item in survey.items if item.kind == kind):
         if (size := _freed(item, counted := links.copy())) < 0:
@@ -362,4 +376,5 @@ def print_unneeded(folder: Path, *, keep: Collection[str], delete: bool) -> None
         print(f"Freed {total}.")
     else:
         words = ["pvvae", "status", str(folder), "--unneeded", *(f"--keep={one}" for one in keep)]
+        words += [f"--also={one}" for one in also]
         print(f"Nothing was deleted. To free {total}, run: {shlex.join(words)} --delete")

@@ -55,6 +55,14 @@ def add(commands: Commands) -> None:
         metavar="KIND",
         help="with --unneeded: keep replaced, checkpoints or optimizers; can be repeated",
     )
+    status.add_argument(
+        "--also",
+        action="append",
+        choices=("best", "keep_steps"),
+        metavar="KIND",
+        help="with --unneeded: also free the best checkpoints or those of keep_steps; can be "
+        "repeated",
+    )
     status.add_argument("--delete", action="store_true", help="delete what --unneeded lists")
 
 
@@ -62,10 +70,13 @@ def _status(arguments: argparse.Namespace) -> int:
     if arguments.unneeded:
         from launchers.status.unneeded import print_unneeded
 
-        print_unneeded(arguments.runs, keep=arguments.keep or (), delete=arguments.delete)
+        keep, also = arguments.keep or (), arguments.also or ()
+        print_unneeded(arguments.runs, keep=keep, also=also, delete=arguments.delete)
         return 0
-    if arguments.delete or arguments.keep:
-        raise ConfigError("status: --delete and --keep need --unneeded; run that alone first")
+    if arguments.delete or arguments.keep or arguments.also:
+        raise ConfigError(
+            "status: --delete, --keep and --also need --unneeded; run that alone first"
+        )
     from launchers.status.runs import print_status
 
     print_status(arguments.runs)

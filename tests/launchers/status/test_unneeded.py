@@ -3,6 +3,7 @@
 import os
 import shutil
 from contextlib import chdir
+from functools import partial
 from pathlib import Path
 
 import pytest
@@ -34,13 +35,17 @@ def write(folder):
     return [path]
 
 
-def train(run, steps=(1, 2), **keys):
+def train(run, steps=(1, 2), best=2, **keys):
     plain = {"stage": "predictive", "run": str(run), "steps": 2, **keys}
     write_text(Path(run, "config.yaml"), yaml.safe_dump(plain))
     keep_inputs(Path(run), plain)
     for step in steps:
         save_checkpoint(
-            Path(run, "checkpoints"), step, write=write, facts={"score": -step}, keep_last=9
+            Path(run, "checkpoints"),
+            step,
+            write=write,
+            facts={"score": float(step == best)},
+            keep_last=9,
         )
     if 2 in steps:
         write_json(Path(run, "finished.json"), {"steps": 2})
@@ -58,7 +63,8 @@ def free(tmp_path, monkeypatch, capsys):
 
 
 def test_the_list_names_every_loss_and_deleting_keeps_weights_and_fingerprint(free):
-    train(RUN, loop={"keep_steps": [1]}, optimizer={"schedule": "cooldown", "cooldown": 0.5})
+    train(RUN, best=1, loop={"keep_steps": [1]})
+    free = partial(free, "--also=best", "--also=keep_steps")
 
     def state():
         reader = FragmentReader(LAST / "generator")
@@ -66,12 +72,34 @@ def test_the_list_names_every_loss_and_deleting_keeps_weights_and_fingerprint(fr
         return fingerprint(str(RUN)), [tensor.tolist() for tensor in tensors]
 
     before, said = state(), free(delete=False)
-    assert "the best validation score; in loop.keep_steps; needed to train for longer" in said
+    assert "has the best validation score; is in loop.keep_steps" in said
+    assert "--also=best --also=keep_steps --delete" in said
     assert f"256.0 KiB  {LAST}" in said and "To free 1.0 MiB" in said and FIRST.exists()
     assert "nothing to delete" in free("--keep=optimizers", "--keep=checkpoints")
     assert "Freed 1.0 MiB" in free() and not FIRST.exists()
     assert state() == before and damage(LAST) is None
     assert "nothing to delete" in free()
+
+
+@pytest.mark.parametrize(
+    ("keys", "kind"),
+    [
+        ({"best": 1}, "best"),
+        ({"loop": {"keep_steps": [1]}}, "keep_steps"),
+        ({"optimizer": {"schedule": "cooldown", "cooldown": 0.5}}, "keep_steps"),
+    ],
+)
+def test_the_best_and_the_chosen_steps_stay_unless_they_are_named(free, keys, kind):
+    train(RUN, **keys)
+    assert f"(--also {kind} frees it)" in free() and damage(FIRST) is None
+    assert "Freed" in free(f"--also={kind}") and not FIRST.exists()
+
+
+def test_a_last_step_that_was_chosen_can_still_be_branched_from(free):
+    train(RUN, loop={"keep_steps": [2]})
+    free()
+    assert not FIRST.exists()
+    assert all(map(optimizer_states.optimizer_bytes, LAST.glob(optimizer_states.PARTS)))
 
 
 @pytest.mark.parametrize("link", [RUN, RUN / "checkpoints"])

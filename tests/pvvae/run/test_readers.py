@@ -85,7 +85,7 @@ class Projects:
     def free(self):
         before = self._folders("config.yaml") | self._folders("manifest.json")
         self.capsys.readouterr()
-        assert cli.main(["status", "runs", "--unneeded", "--delete"]) == 0
+        assert cli.main(["status", "runs", "--unneeded", "--also=best", "--delete"]) == 0
         listed = [Path.cwd() / p for p in re.findall(r"B  (\S+)", self.capsys.readouterr().out)]
         for gone in (path for path in before if not path.exists()):
             assert any(map(gone.is_relative_to, listed)), gone
