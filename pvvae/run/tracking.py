@@ -44,8 +44,11 @@ class TrackingConfig:
     group: str | None = field(default=None, metadata={"omit_default": True})
     """Group of the run in Weights & Biases; a study gives all its runs the name of its folder."""
     name: str | None = field(default=None, metadata={"omit_default": True})
-    """Name of the run in Weights & Biases and trackio; null is that of its folder, or in a study
-    that of its row."""
+    """Name of the run in Weights & Biases and trackio; null is wandb's own WANDB_NAME or that of
+    its folder, or in a study that of its row."""
+    videos: bool = field(default=False, metadata={"omit_default": True})
+    """Whether the trackers also get the videos of each validation, which show frames of your
+    held-out clips. Otherwise they get only numbers and the config."""
 
 
 class Mirror(Protocol):
@@ -73,6 +76,7 @@ class Tracker:
         Raises:
             ConfigError: for wandb's ``online`` without an account, or trackio that is not there.
         """
+        self._sends_videos = config.videos
         self._mirrors: list[Mirror] = [
             mirror(config, folder=folder, settings=settings)
             for mirror, wanted in ((_Wandb, config.wandb != "disabled"), (_Trackio, config.trackio))
@@ -84,8 +88,9 @@ class Tracker:
         self._copy(lambda mirror: mirror.log(step, values))
 
     def video(self, step: int, name: str, path: Path) -> None:
-        """Log a sample video for one step."""
-        self._copy(lambda mirror: mirror.video(step, name, path))
+        """Log a sample video for one step, if the config asks for videos."""
+        if self._sends_videos:
+            self._copy(lambda mirror: mirror.video(step, name, path))
 
     def close(self) -> None:
         """Finish the run in every tracking service."""

@@ -24,16 +24,18 @@ def no_account(monkeypatch, tmp_path):
     monkeypatch.setenv("NETRC", str(tmp_path / "netrc"))
 
 
-def test_offline_keeps_numbers_and_videos_in_the_run_folder(tmp_path):
+@pytest.mark.parametrize("keys", [{}, {"videos": True}])
+def test_offline_keeps_numbers_and_only_the_videos_that_are_asked_for(tmp_path, keys):
     write_video(tmp_path / "clip.mp4", np.zeros((3, 16, 16, 3), np.uint8), fps=8)
-    tracker = Tracker(TrackingConfig(wandb="offline"), folder=tmp_path, settings={"steps": 2})
+    config = TrackingConfig(wandb="offline", **keys)
+    tracker = Tracker(config, folder=tmp_path, settings={"steps": 2})
     tracker.log(1, {"train/mse": 0.5})
     tracker.video(1, "samples", tmp_path / "clip.mp4")
     tracker.close()
     wandb.teardown()  # as at the end of a program: what wandb's own process held back is written
     (record,) = (tmp_path / "wandb").glob("offline-run-*/run-*.wandb")
     assert b"train/mse" in record.read_bytes()
-    assert list(record.parent.rglob("samples*.mp4"))
+    assert len(list(record.parent.rglob("*.mp4"))) == len(keys)
 
 
 def test_lines_made_again_after_going_back_are_kept_and_drawn_over_our_step(tmp_path):
@@ -127,7 +129,7 @@ def test_a_run_begins_without_the_server_and_is_kept(tmp_path, server, capsys, m
 
 
 def test_a_copy_that_fails_is_done_without(tmp_path, capsys):
-    tracker = Tracker(TrackingConfig(wandb="offline"), folder=tmp_path, settings={})
+    tracker = Tracker(TrackingConfig(wandb="offline", videos=True), folder=tmp_path, settings={})
     tracker.video(1, "samples", tmp_path / "none.mp4")
     tracker.log(1, {"train/mse": 0.5})
     tracker.close()
@@ -190,7 +192,7 @@ folder = Path(sys.argv[1])
 folder.mkdir()
 write_video(folder / "clip.mp4", np.zeros((3, 16, 16, 3), np.uint8), fps=8)
 for lines in ([(1, 0.5), (2, 0.4)], [(1, 0.3)]):
-    tracker = Tracker(TrackingConfig(trackio=True), folder=folder, settings={"steps": 2})
+    tracker = Tracker(TrackingConfig(trackio=True, videos=True), folder=folder, settings={})
     for step, mse in lines:
         tracker.log(step, {"train/mse": mse, "train/dropped": [0, 1, 1]})
     tracker.video(2, "samples", folder / "clip.mp4") if len(lines) == 2 else None
