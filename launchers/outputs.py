@@ -25,7 +25,7 @@ OWN = frozenset(
         *("data_seen.json", "quarantine.jsonl", "ranks.jsonl", "stalls", "profile", ".lock"),
         *(".alive", "inherited.json", "baseline", "generator.json", "rate.json", "first.json"),
         *("inputs.json", "samples.mp4", ".files.json", "nearest", "nearest.json", "deepspeed"),
-        *("plugin_metrics.json", "mirroring.json", "origins.yaml"),
+        *("plugin_metrics.json", "mirroring.json", "origins.yaml", "tracked.json"),
     )
 )
 """The files and folders that a run itself writes into its folder."""

@@ -7,6 +7,7 @@ attempt: repeated steps overlap, and a rollback forks the curve.
 Trackers only hold copies. If one cannot be reached, the run says so and continues.
 """
 
+import os
 import sys
 import uuid
 from collections.abc import Callable
@@ -16,12 +17,18 @@ from functools import partial
 from pathlib import Path
 from typing import Any, Literal, Protocol
 
+from pvvae.config.reading import read_object
 from pvvae.errors import ConfigError, one_line
-from pvvae.files import write_text
+from pvvae.files import write_json, write_text
+from pvvae.run.declarations import read_provenance
 from pvvae.run.progress import say
+from pvvae.run.readers import STARTED_AT
 
 FILE = "wandb_id"
 """In the run folder: the id by which wandb and trackio know the run."""
+PLACE = "tracked.json"
+"""In the run folder: where the run was last tracked, and what wandb's variables said at first."""
+VARIABLES = ("WANDB_PROJECT", "WANDB_NAME")
 STEP = "step"
 """The name of the value that wandb uses as its x-axis."""
 SENDING = 300.0
@@ -40,7 +47,8 @@ class TrackingConfig:
     """Whether to log to trackio. On this machine, where ``trackio show --project PROJECT`` draws
     it, unless trackio's own TRACKIO_SPACE_ID or TRACKIO_SERVER_URL name another place."""
     project: str = "pvvae"
-    """Project name in Weights & Biases and trackio."""
+    """Project name in Weights & Biases and trackio. wandb's own WANDB_PROJECT replaces the
+    default."""
     group: str | None = field(default=None, metadata={"omit_default": True})
     """Group of the run in Weights & Biases; a study gives all its runs the name of its folder."""
     name: str | None = field(default=None, metadata={"omit_default": True})
@@ -116,14 +124,17 @@ class _Wandb:
 
         if config.wandb == "online":
             _check_account()
+        identity, variables = _identity(folder)
+        is_chosen = config.project != TrackingConfig.project
+        home = Path(os.environ.get("WANDB_DIR") or folder)
         begin = partial(
             wandb.init,
-            project=config.project,
+            project=config.project if is_chosen else variables.get("WANDB_PROJECT", config.project),
             group=config.group,
-            name=config.name or folder.name,
-            id=_identity(folder),
+            name=config.name or variables.get("WANDB_NAME", folder.name),
+            id=identity,
             resume="allow",
-            dir=folder,
+            dir=home,
             config=settings,
             settings=wandb.Settings(
                 console="off", silent=True, finish_timeout=SENDING, finish_timeout_raises=True
@@ -134,7 +145,7 @@ class _Wandb:
         except UsageError as error:
             raise ConfigError(f"{self.key}: {one_line(error)}") from None
         except CommError as error:
-            kept = folder / "wandb"
+            kept = home / "wandb"
             say(
                 f"{self.key}: the server does not take this run ({one_line(error)}); its log is "
                 f"kept in {kept}, and `wandb sync {kept}` sends it"
@@ -193,7 +204,7 @@ class _Trackio:
         except ImportError:
             raise ConfigError("tracking.trackio: true needs it: pip install trackio") from None
         # It knows a run by its name, and folders of several runs have the same.
-        name = f"{config.name or folder.name} {_identity(folder)[:8]}"
+        name = f"{config.name or folder.name} {_identity(folder)[0][:8]}"
         with redirect_stdout(sys.stderr):
             self._run = trackio.init(
                 project=config.project,
@@ -227,16 +238,30 @@ def _with_histograms(values: dict[str, Any], histogram: Any) -> dict[str, Any]:
     }
 
 
-def _identity(folder: Path) -> str:
-    """The id of a run. It is drawn once and stored in the run's folder, so it moves with the run.
+def _identity(folder: Path) -> tuple[str, dict[str, str]]:
+    """The id of a run, and the values that wandb's variables had when it got that id.
 
-    The path cannot serve as an id, since other runs may have had it, here or on another machine.
+    Both are stored in the run's folder, so they move with the run. The path cannot serve as an id,
+    since other runs may have had it. A copy, whose original is still in its place, gets a new id.
     """
-    path = folder / FILE
-    if path.exists():
-        return path.read_text().strip()
+    record = read_object(folder / PLACE) if (folder / PLACE).is_file() else {}
+    identity, variables = _known_id(folder), record.get("variables", {})
+    before = Path(record.get("folder") or read_provenance(folder).get(STARTED_AT) or folder)
+    is_copy = (
+        os.path.isdir(before) and not before.samefile(folder) and _known_id(before) == identity
+    )
+    if identity is None or is_copy:
+        given = os.environ.get("WANDB_RUN_ID")
+        identity = given if given and given != identity else uuid.uuid4().hex
+        variables = {name: os.environ[name] for name in VARIABLES if os.environ.get(name)}
+    write_text(folder / FILE, f"{identity}\n")
+    write_json(folder / PLACE, {"folder": os.path.abspath(folder), "variables": variables})
+    return identity, variables
+
+
+def _known_id(folder: Path) -> str | None:
+    if os.access(folder / FILE, os.R_OK):
+        return (folder / FILE).read_text().strip()
     # Runs begun before ids were kept have theirs in the names of wandb's own folders.
     begun = sorted((folder / "wandb").glob("*run-*-*"), key=lambda found: found.name.split("-")[-2])
-    identity = begun[-1].name.split("-")[-1] if begun else uuid.uuid4().hex
-    write_text(path, f"{identity}\n")
-    return identity
+    return begun[-1].name.split("-")[-1] if begun else None

@@ -1,4 +1,5 @@
 import json
+import shutil
 import sys
 from collections.abc import Iterator
 from pathlib import Path
@@ -218,3 +219,30 @@ def test_a_run_has_the_group_and_the_name_that_it_is_given(tmp_path):
     (path,) = (tmp_path / "wandb").glob("offline-run-*/run-*.wandb")
     run = next(record.run for record in records(path) if record.HasField("run"))
     assert (run.run_group, run.display_name) == ("study", "CNN, seed 0")
+
+
+def test_a_copy_gets_its_own_id_and_keeps_it(tmp_path):
+    first = identity(tmp_path / "run")
+    shutil.copytree(tmp_path / "run", tmp_path / "copy", ignore=shutil.ignore_patterns("wandb"))
+    second = identity(tmp_path / "copy")
+    assert second != first
+    assert (identity(tmp_path / "run"), identity(tmp_path / "copy")) == (first, second)
+
+
+def logged_as(folder, **keys):
+    folder.mkdir(exist_ok=True)
+    wandb.teardown()  # it reads its environment once
+    Tracker(TrackingConfig(wandb="offline", **keys), folder=folder, settings={}).close()
+    wandb.teardown()
+    path = max(folder.glob("wandb/offline-run-*/run-*.wandb"), key=lambda one: one.stat().st_mtime)
+    run = next(record.run for record in records(path) if record.HasField("run"))
+    return run.project, run.display_name
+
+
+def test_wandbs_variables_count_unless_a_key_is_set_or_the_run_has_begun(tmp_path, monkeypatch):
+    assert logged_as(tmp_path / "begun") == ("pvvae", "begun")
+    monkeypatch.setenv("WANDB_PROJECT", "video-lab")
+    monkeypatch.setenv("WANDB_NAME", "wide")
+    assert logged_as(tmp_path / "new") == ("video-lab", "wide")
+    assert logged_as(tmp_path / "keys", project="mine", name="narrow") == ("mine", "narrow")
+    assert logged_as(tmp_path / "begun") == ("pvvae", "begun")
