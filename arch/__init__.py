@@ -8,14 +8,8 @@ network is one file here that registers its config (``registry.py``); ``pca.py``
 - The denoisers are ``latte.py`` and ``tube``, and ``discriminator.py`` has the PatchGANs.
 - ``layers`` has the shared building blocks, including the attention kernels.
 - ``peers`` wraps other projects' VAEs for comparison, and ``interop`` loads their weights.
-- The whole project uses ``ranges.py`` (bounds of config values), ``offline.py`` (the switch that
-  forbids downloads) and ``aliases.py`` (former import paths).
+- The whole project uses ``ranges.py`` (bounds of config values) and ``offline.py`` (the switch that
+  forbids downloads).
 
 The paper's method, which withholds future frames from any backbone, is in ``pvvae.model``.
 """
-
-import sys
-
-from arch.aliases import AliasFinder
-
-sys.meta_path.insert(0, AliasFinder())

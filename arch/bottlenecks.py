@@ -188,11 +188,3 @@ class WithBottleneck:
         if not isinstance(layer, Bottleneck | nn.Identity):
             raise ValueError(f"bottleneck: derive {type(layer).__name__} from Bottleneck")
         return layer
-
-
-class EndsInBottleneck(nn.Module):
-    """An encoder with the layer ``bottleneck``, which one that 0.6.0 pickled lacks."""
-
-    def __setstate__(self, state: dict[str, Any]) -> None:
-        state["_modules"].setdefault("bottleneck", nn.Identity())
-        super().__setstate__(state)  # type: ignore[no-untyped-call]

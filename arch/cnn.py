@@ -20,7 +20,6 @@ from einops import rearrange, reduce, repeat
 from torch import Tensor, nn
 
 from arch import ranges
-from arch.bottlenecks import EndsInBottleneck
 from arch.interface import (
     Backbone,
     BackboneConfig,
@@ -298,7 +297,7 @@ class CNN(Backbone):
         return out
 
 
-class Encoder(Stream, EndsInBottleneck):
+class Encoder(Stream, nn.Module):
     """(B, 3, T, H, W) -> moments (B, 2c, t, h, w).
 
     A shortcut adds channel averages of the last features to the moments, as in DC-AE and

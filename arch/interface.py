@@ -8,10 +8,8 @@ group is the frames that one latent frame encodes. The paper (section 3) writes 
 ``pvvae`` uses networks only through this module and the registry.
 """
 
-import warnings
 from abc import ABC, abstractmethod
-from collections import abc  # `Sequence` is a former name of TokenGroup in this module
-from collections.abc import Callable, Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass, replace
 from functools import partial
@@ -62,11 +60,11 @@ class Tap(NamedTuple):
 
     block: nn.Module
     width: int
-    on_grid: Callable[[Tensor, abc.Sequence[int]], Tensor] = lambda output, grid: output
+    on_grid: Callable[[Tensor, Sequence[int]], Tensor] = lambda output, grid: output
     """Arranges the output as (B, width, t, h, w), given the latents' (t, h, w)."""
 
 
-def widths_of(taps: abc.Sequence[Tap], blocks: Iterable[int]) -> tuple[int, ...]:
+def widths_of(taps: Sequence[Tap], blocks: Iterable[int]) -> tuple[int, ...]:
     """The channels of the chosen blocks; raises ValueError for one that does not exist."""
     widths = []
     for block in blocks:
@@ -82,7 +80,7 @@ def widths_of(taps: abc.Sequence[Tap], blocks: Iterable[int]) -> tuple[int, ...]
 
 @contextmanager
 def tapped(
-    taps: abc.Sequence[Tap], blocks: Iterable[int], grid: abc.Sequence[int]
+    taps: Sequence[Tap], blocks: Iterable[int], grid: Sequence[int]
 ) -> Iterator[dict[int, Tensor]]:
     """Collect the features (B, width, t, h, w) of ``blocks`` while the network runs once."""
     features: dict[int, Tensor] = {}
@@ -152,28 +150,9 @@ class Shareable(Network):
         self.check_sharing(sequence.processes)
 
 
-class _AnywhereAlias:
-    """Keeps ``anywhere``, the former name of ``portable``, working as a method and as a hook."""
-
-    def __init_subclass__(cls, **options: Any) -> None:
-        # Both names lead to the nearest override, so super() works under either of them.
-        super().__init_subclass__(**options)
-        names = {"portable", "anywhere"}
-        nearest = next(vars(base) for base in cls.__mro__ if names & vars(base).keys())
-        if "portable" not in nearest:
-            warnings.warn(
-                f"{cls.__name__}.anywhere is deprecated; rename it to portable",
-                FutureWarning,
-                stacklevel=3,
-            )
-        for missing in names - nearest.keys():
-            (defined,) = names - {missing}
-            setattr(cls, missing, nearest[defined])
-
-
 @family_in("arch")
 @dataclass(frozen=True, kw_only=True)
-class BackboneConfig(_AnywhereAlias, ABC):
+class BackboneConfig(ABC):
     """Base of all backbone configs; the subclass adds the network's own sizes."""
 
     name: ClassVar[str]
@@ -422,7 +401,7 @@ class PeerConfig(ABC):
 
 @family_in("arch")
 @dataclass(frozen=True, kw_only=True)
-class DenoiserConfig(_AnywhereAlias, ABC):
+class DenoiserConfig(ABC):
     """Base of all denoiser configs."""
 
     name: ClassVar[str]

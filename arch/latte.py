@@ -138,8 +138,6 @@ class Latte(Denoiser):
     parallelism, spatial blocks are sharded by frame and temporal blocks by position.
     """
 
-    predicts_clean = False  # for a network that 0.6.0 pickled
-
     def __init__(self, config: LatteConfig) -> None:
         super().__init__()
         self.num_classes = config.num_classes

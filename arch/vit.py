@@ -16,7 +16,6 @@ import torch
 from einops import rearrange
 from torch import Tensor, nn
 
-from arch.bottlenecks import EndsInBottleneck
 from arch.interface import (
     Backbone,
     BackboneConfig,
@@ -229,7 +228,7 @@ class ViT(Backbone):
                 module.sequence = sequence
 
 
-class Encoder(Stream, EndsInBottleneck):
+class Encoder(Stream, nn.Module):
     """(B, 3, T, H, W) -> moments (B, 2c, t, h, w)."""
 
     def __init__(self, config: ViTConfig) -> None:

@@ -17,4 +17,4 @@ stage and requeues it until it is finished. Both stay here because queued jobs n
 code for Slurm is in ``slurm``.
 """
 
-import pvvae  # noqa: F401 (installs the hook that serves former import paths)
+import pvvae  # noqa: F401 (installs the check that the package arch is ours)

@@ -1,5 +1,6 @@
 """``python -m pvvae.launch MODULE ...``: like ``python -m MODULE``, but never a user's namesake."""
 
+import importlib.util
 import runpy
 import signal
 import sys
@@ -17,7 +18,21 @@ def run(module: str = "launchers") -> None:
     """Run one of our modules as the main program; by default the command ``pvvae``."""
     signal.pthread_sigmask(signal.SIG_UNBLOCK, STOP_SIGNALS)  # see holding_signals
     pin()
+    if not _exists(module):
+        sys.exit(
+            f"pvvae: this release has no module {module}; if another release queued this job, "
+            "repeat the command that submitted it, which keeps all finished work"
+        )
     runpy.run_module(module, run_name="__main__", alter_sys=True)
+
+
+def _exists(module: str) -> bool:
+    try:
+        return importlib.util.find_spec(module) is not None
+    except ModuleNotFoundError as error:
+        if f"{module}.".startswith(f"{error.name}."):  # one of the packages above it
+            return False
+        raise
 
 
 def python_module(module: str) -> list[str]:

@@ -4,7 +4,6 @@ Our commands own their process, so they :func:`pin` the names to the packages ne
 Inside a user's program we leave the names alone, and :class:`ClashGuard` reports a clash.
 """
 
-import importlib
 import importlib.util
 import sys
 from importlib.machinery import ModuleSpec, PathFinder
@@ -40,10 +39,7 @@ class ClashGuard:
         if problem := _overwritten("arch") or _shadowed("arch"):
             raise ImportError(problem)
         self._passed = True
-        # Importing arch installs the hook for moved modules, too late for the import under way.
-        aliases = importlib.import_module("arch.aliases")
-        spec: ModuleSpec | None = aliases.AliasFinder().find_spec(name, path)
-        return spec
+        return None
 
 
 def pin() -> None:

@@ -9,4 +9,4 @@ Begin with ``predictive.py``. ``program.py`` finds a stage by name and reads its
 ``__main__.py`` runs it. The training steps are in ``pvvae.vae`` and ``pvvae.denoiser``.
 """
 
-import pvvae  # noqa: F401 (installs the hook that serves former import paths)
+import pvvae  # noqa: F401 (installs the check that the package arch is ours)

@@ -6,7 +6,6 @@ import shutil
 import subprocess
 import sys
 import sysconfig
-import tomllib
 from pathlib import Path
 
 import pytest
@@ -161,10 +160,6 @@ def test_the_python_api_names_a_user_s_arch(tmp_path):
     assert last.startswith(f"ImportError: {tmp_path}/arch.py: hides the package 'arch'")
 
 
-def test_a_former_path_can_be_the_first_import(tmp_path):
-    give(tmp_path, sys.executable, "-c", "from pvvae.lifeline import hold_lifeline")
-
-
 def test_the_launcher_of_one_process_imports_no_torch(tmp_path):
     code = (
         "import sys; from launchers import cli; from launchers.jobs import single; "
@@ -173,20 +168,3 @@ def test_the_launcher_of_one_process_imports_no_torch(tmp_path):
         "'torch' in sys.modules)"
     )
     assert give(tmp_path, sys.executable, "-c", code) == "0 False\n"
-
-
-def test_a_moved_module_is_the_current_one_and_still_runs_as_a_program(tmp_path):
-    code = (
-        "import launchers.bench.ratio as former, launchers.lab.bench.ratio as current; "
-        "assert former is current and current.__name__ == 'launchers.lab.bench.ratio'"
-    )
-    give(tmp_path, sys.executable, "-c", code)
-    assert "usage" in give(tmp_path, sys.executable, "-m", "launchers.doctor.bench_ratios", "-h")
-
-
-def test_every_moved_module_is_served_under_its_former_name():
-    for current, names in tomllib.loads((ROOT / "arch/aliases.toml").read_text())["moved"].items():
-        for former in names.split():
-            assert (
-                importlib.util.find_spec(former).origin == importlib.util.find_spec(current).origin
-            )

@@ -20,8 +20,7 @@ from arch import ranges
 from arch.interface import Backbone, PeerConfig
 from arch.interop.packages import import_torchvision
 from arch.interop.weights import check_finite, check_fits, read_weights
-from arch.latents import CERTAIN as CERTAIN
-from arch.latents import LatentFacts, Posterior, Stride
+from arch.latents import CERTAIN, LatentFacts, Posterior, Stride
 from arch.ranges import Cells, Channels, Range
 from arch.registry import register
 

@@ -36,7 +36,6 @@ from launchers.recipe.optimizer import (
     with_own_rates,
 )
 from launchers.recipe.own_data import OwnData
-from launchers.recipe.rules import NETWORKS as NETWORKS
 from launchers.recipe.rules import (
     backbone_of,
     backbone_sets,

@@ -209,6 +209,8 @@ def array_command(tasks: Sequence[Record]) -> Record:
 
 GUARD = "guard.json"
 """Beside ``jobs.json``: the guard's id and options, the queue's limits, and the format of both."""
+GUARD_MODULE = "launchers.slurm.submission"
+"""The program that a guard runs. Queued guards name it, so it must not move."""
 REVIVALS = 3
 """How often a killed job is resubmitted. Ours: more kills than this are not chance."""
 RESERVED = 2
@@ -236,9 +238,11 @@ def dispatch(path: Path, wanted: Sequence[Record], guard: Record) -> None:
     """
     with locked(path):
         jobs = _Submission(path, queued_jobs())
+        # A guard that names another module was queued by another release, and cannot run.
+        can_run = any(GUARD_MODULE in word for word in jobs.guard.get("words", ()))
         jobs.guard = guard | {"job": jobs.guard.get("job")}
         jobs.add(wanted)
-        if jobs.waiting or jobs.guard["job"] not in jobs.queue:
+        if jobs.waiting or jobs.guard["job"] not in jobs.queue or not can_run:
             jobs.advance()
 
 
@@ -457,9 +461,7 @@ class _Submission:
             print(f"guard: none, since compute nodes cannot submit; repeat the command {when}")
             return
         script = self.guard.get("script")
-        self.guard["words"] = [
-            wrapped("launchers.slurm.submission", [str(self.path)], script=script)
-        ]
+        self.guard["words"] = [wrapped(GUARD_MODULE, [str(self.path)], script=script)]
         while (watched := [one["job"] for one in self._queued()]) or self.waiting:
             if len(watched) > MOST_WATCHED:
                 watched = list(dict.fromkeys(map(_array_of, watched)))

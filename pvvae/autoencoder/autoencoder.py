@@ -82,11 +82,6 @@ class Autoencoder(nn.Module):
         self._slicing = False
         self.train(vae.training)
 
-    def __setstate__(self, state: dict[str, Any]) -> None:
-        """Unpickle, and add the attributes that 0.6.0 did not have."""
-        added: dict[str, Any] = {"_keeps_whole": False, "_tiles_help": {}}
-        super().__setstate__(added | state)  # type: ignore[no-untyped-call]
-
     @property
     def vae(self) -> PredictiveVAE:
         """The network, whose parameters are those of this module."""

@@ -10,7 +10,7 @@ from pvvae.data.latents.metadata import LatentScale, encoder_digest
 from pvvae.errors import ConfigError
 from pvvae.model import PredictiveVAE
 from pvvae.pretrained.box import is_boxed_latte, listed_latte, located
-from pvvae.pretrained.denoisers import denoiser_config, generator_facts
+from pvvae.pretrained.denoisers import generator_facts
 from pvvae.pretrained.generator_files import (
     VAE,
     GeneratorFacts,
@@ -59,20 +59,6 @@ def latte_vae(latte: Path) -> str | PeerConfig:
     if not (found := latte_vaes(latte)):
         raise ConfigError(f"{latte}: does not say which VAE made its latents; name one as vae")
     return found[0]
-
-
-def latte_classes(latte: Path, scale: LatentScale) -> tuple[str, ...]:
-    """Names of the classes that a denoiser has learned; none if it learned without."""
-    return scale.classes if denoiser_config(latte).num_classes else ()
-
-
-def check_null_label(latte: Path, *, key: str) -> None:
-    """Check that a denoiser was trained with the null label, as classifier-free guidance requires.
-
-    Raises:
-        ConfigError: that begins with ``key``.
-    """
-    check_guided(generator_facts(latte), name=str(latte), key=key)
 
 
 def check_guided(facts: GeneratorFacts, *, name: str, key: str) -> None:

@@ -67,9 +67,8 @@ class PublishedModel(Autoencoder, ModelMixin):  # type: ignore[misc]
     @classmethod
     def from_pretrained(  # type: ignore[override]
         cls,
-        pretrained_model_name_or_path: str | Path | None = None,
+        pretrained_model_name_or_path: str | Path,
         *,
-        folder: str | Path | None = None,
         subfolder: str | None = None,
         revision: str | None = None,
         variant: str | None = None,
@@ -82,7 +81,6 @@ class PublishedModel(Autoencoder, ModelMixin):  # type: ignore[misc]
 
         Args:
             pretrained_model_name_or_path: anything that ``Autoencoder.from_pretrained`` takes.
-            folder: deprecated name of the first argument.
             subfolder: the subfolder that holds the VAE.
             revision: a branch, tag or commit on the hub.
             variant: the variant of the weights, such as "fp16".
@@ -102,7 +100,7 @@ class PublishedModel(Autoencoder, ModelMixin):  # type: ignore[misc]
         if use_safetensors is False:
             raise ConfigError("use_safetensors: weights are safetensors and nothing else")
         device = place(arguments)
-        given = _first_argument(pretrained_model_name_or_path, folder)
+        given = pretrained_model_name_or_path
         with file_errors(given):
             options = {"subfolder": subfolder, "revision": revision, "variant": variant}
             codec.load_plugins({"plugins": [str(plugin) for plugin in plugins]})
@@ -163,15 +161,13 @@ class PublishedModel(Autoencoder, ModelMixin):  # type: ignore[misc]
 
     def save_pretrained(  # type: ignore[override]
         self,
-        save_directory: str | Path | None = None,
+        save_directory: str | Path,
         is_main_process: bool = True,
         save_function: None = None,
         safe_serialization: bool = True,
         variant: str | None = None,
         max_shard_size: int | str = "10GB",
         push_to_hub: bool = False,
-        *,
-        folder: str | Path | None = None,
         **hub: Any,
     ) -> None:
         """Write ``config.json`` and the weights: whole, or not at all.
@@ -184,7 +180,6 @@ class PublishedModel(Autoencoder, ModelMixin):  # type: ignore[misc]
             variant: the variant of the weights, such as "fp16"; others beside it stay.
             max_shard_size: the size above which weights are split into files with an index.
             push_to_hub: whether to send them to the Hugging Face hub as well.
-            folder: deprecated name of the first argument.
             hub: ``repo_id`` (the folder's name unless given), ``token``, ``private``,
                 ``commit_message``, ``create_pr``.
 
@@ -195,7 +190,7 @@ class PublishedModel(Autoencoder, ModelMixin):  # type: ignore[misc]
             return
         if not safe_serialization:
             warnings.warn("safe_serialization: weights are safetensors all the same", stacklevel=2)
-        folder = Path(_first_argument(save_directory, folder))
+        folder = Path(save_directory)
         check_finite(self.state_dict(), where=str(folder))
         save = super(Autoencoder, self).save_pretrained
 
@@ -216,16 +211,6 @@ class PublishedModel(Autoencoder, ModelMixin):  # type: ignore[misc]
 
     def _write_code(self, folder: Path) -> None:
         """Write the source that a saved model needs. Only a standalone export has any."""
-
-
-def _first_argument(given: str | Path | None, folder: str | Path | None) -> str | Path:
-    """The folder, which the first release took as ``folder=``."""
-    if given is not None and folder is None:
-        return given
-    if given is not None or folder is None:
-        raise TypeError("give the folder once, as the first argument")
-    warnings.warn("folder= is deprecated; pass it as the first argument", FutureWarning, 3)
-    return folder
 
 
 def accepted(arguments: Mapping[str, Any]) -> dict[str, Any]:

@@ -69,11 +69,6 @@ HOLDS: Mapping[Any, str] = {
     "clips": r"(.*\.)?(clips|real|first|manifest|samples|nearest|subset|validation|picked|encoded)",
 }
 REQUIRED = ("clips", "real", "first", "nearest", "vae", "predictor", "teacher", "init")
-STAGES = (
-    *("image_pretrain", "predictive", "decoder_finetune", "extract_latents", "latte", "generate"),
-    *("evaluate_reconstruction", "evaluate_generation"),
-)
-"""The paper's stages in pipeline order. Programs written against a release may import this."""
 
 
 def guessed_interface(plain: Mapping[str, Any]) -> Interface:

@@ -1,7 +1,7 @@
 """Record a release for the compatibility tests: python -m tests.releases.record SOURCE NAME
 
 SOURCE is a folder with the release's code. That code runs a small user project, whose files go to
-NAME.tar.xz, and lists its public surface, which goes to NAME.json.xz.
+NAME.tar.xz. With --documented, the snapshot of what its manual documents is replaced too.
 """
 
 import argparse
@@ -18,6 +18,7 @@ from pathlib import Path
 
 HERE = Path(__file__).resolve().parent
 RELEASES = sorted(path.name.removesuffix(".tar.xz") for path in HERE.glob("*.tar.xz"))
+SNAPSHOT = HERE / "documented.json.xz"
 FINISHED = (
     "data pack videos data/clips --frames 9 --short-side 32 --shards 2 --held-out a/0.mp4",
     "data scenes --out data/scenes --clips 2 --size 32x32 --frames 5 --shards 1",
@@ -61,10 +62,10 @@ def hide_folders(source: Path, work: Path) -> None:
             path.write_bytes(data.replace(bytes(work.resolve()), b"/project"))
 
 
-def record_surface(source: Path, name: str) -> None:
-    """Write NAME.json.xz."""
+def record_surface(source: Path) -> None:
+    """Write the snapshot of what the manual in ``source`` documents."""
     printed = _python(source, source, str(HERE / "surface.py"))
-    (HERE / f"{name}.json.xz").write_bytes(lzma.compress(printed.splitlines()[-1]))
+    SNAPSHOT.write_bytes(lzma.compress(printed.splitlines()[-1]))
 
 
 def record_project(source: Path, name: str, work: Path) -> None:
@@ -120,7 +121,9 @@ if __name__ == "__main__":
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("source", type=Path)
     parser.add_argument("name")
+    parser.add_argument("--documented", action="store_true")
     arguments = parser.parse_args()
     with tempfile.TemporaryDirectory() as temporary:
         record_project(arguments.source.resolve(), arguments.name, Path(temporary))
-    record_surface(arguments.source.resolve(), arguments.name)
+    if arguments.documented:
+        record_surface(arguments.source.resolve())

@@ -25,7 +25,8 @@ COMMANDS = (
 EXPECTED = """
 import numpy as np
 from pvvae.autoencoder import Autoencoder
-from pvvae.data.shards.index import ShardIndex, read_clip
+from pvvae.data.shards.decoding import read_clip
+from pvvae.data.shards.index import ShardIndex
 from pvvae.data.video.pixels import to_pixels
 
 found = {n: read_clip(ShardIndex.open(f"{n}/train"), 0, frames=9) for n in ("balls", "data")}

@@ -1,21 +1,23 @@
 """What programs can rely on, as plain data: commands, flags, Python names and config values.
 
-Run as a script, it prints this for whichever release is importable.
+Run as a script in a release's folder, it prints this for that release and its manual.
 """
 
 import argparse
-import ast
 import dataclasses
 import importlib
 import inspect
 import json
 import re
+from annotationlib import Format
 from collections.abc import Iterator
+from operator import attrgetter
 from pathlib import Path
 from typing import Any, get_args, get_type_hints
 
-API_PAGE = Path(__file__).parents[2] / "docs" / "api.md"
 REQUIRED = "<required>"
+IN_PROSE = {"pvvae.data.shards.index": ["ShardIndex.open", "ShardIndex.captions"]}
+"""Public names that the manual gives in a sentence."""
 
 
 def commands(parser: argparse.ArgumentParser) -> dict[str, Any]:
@@ -37,18 +39,24 @@ def commands(parser: argparse.ArgumentParser) -> dict[str, Any]:
     return found
 
 
-def public_names() -> Iterator[tuple[str, str]]:
-    """Module and name of everything in the table of docs/api.md."""
-    for module, names in re.findall(r"^\| `([\w.]+)` \|(.*?)\|", API_PAGE.read_text(), re.M):
-        yield from ((module, name) for name in re.findall(r"`(\w+)`", names))
+def documented_imports(root: Path = Path()) -> dict[str, list[str]]:
+    """By module, the names in the table of docs/api.md and those that the examples import."""
+    rows = re.findall(r"^\| `([\w.]+)` \|(.*?)\|", (root / "docs/api.md").read_text(), re.M)
+    rows = [row for row in rows if row[0].partition(".")[0] in ("arch", "pvvae")]
+    for page in (root / "README.md", *root.glob("docs/*.md")):
+        rows += re.findall(r"^from ((?:arch|pvvae)\.[\w.]+) import (.*)", page.read_text(), re.M)
+    found = {module: set(names) for module, names in IN_PROSE.items()}
+    for module, names in rows:
+        found.setdefault(module, set()).update(re.findall(r"\w+", names))
+    return {module: sorted(names) for module, names in found.items()}
 
 
-def python_names() -> dict[str, Any]:
-    """Parameters of the public functions, classes and methods that this release has."""
+def python_names(imports: dict[str, list[str]]) -> dict[str, Any]:
+    """Parameters of those of these functions and classes that exist, and of their methods."""
     found = {}
-    for module, name in public_names():
+    for module, name in ((key, one) for key in imports for one in imports[key]):
         try:
-            value = getattr(importlib.import_module(module), name)
+            value = attrgetter(name)(importlib.import_module(module))
         except ImportError, AttributeError:
             continue
         found[f"{module}.{name}"] = _parameters(value)
@@ -63,7 +71,7 @@ def _parameters(value: Any) -> dict[str, Any]:
     if not (inspect.isroutine(value) or inspect.isclass(value)):
         return {}
     try:
-        parameters = inspect.signature(value).parameters.values()
+        parameters = inspect.signature(value, annotation_format=Format.STRING).parameters.values()
     except ValueError:  # exceptions have no signature
         return {}
     found: dict[str, Any] = {}
@@ -127,25 +135,14 @@ def shipped_configs() -> dict[str, Any]:
     return found
 
 
-def exports(root: Path = Path()) -> dict[str, list[str]]:
-    """The ``__all__`` of each module below ``root`` that has one."""
-    found = {}
-    for package in ("arch", "pvvae", "stages", "launchers"):
-        for path in sorted((root / package).rglob("*.py")):
-            if listed := re.search(r"^__all__ = (\[.*?\])", path.read_text("utf-8"), re.M | re.S):
-                module = ".".join(path.relative_to(root).with_suffix("").parts)
-                found[module.removesuffix(".__init__")] = ast.literal_eval(listed[1])
-    return found
-
-
-def surface() -> dict[str, Any]:
+def surface(imports: dict[str, list[str]]) -> dict[str, Any]:
     """All of the above, as JSON would return it."""
     from launchers import cli
 
     parts = {
         "commands": commands(cli.parser()),
-        "python": python_names(),
-        "exports": exports(),
+        "imports": imports,
+        "python": python_names(imports),
         "keys": config_keys(),
         "configs": shipped_configs(),
     }
@@ -167,4 +164,4 @@ def broken(then: Any, now: Any, where: str = "") -> Iterator[str]:
 
 
 if __name__ == "__main__":
-    print(json.dumps(surface(), sort_keys=True))
+    print(json.dumps(surface(documented_imports()), sort_keys=True))

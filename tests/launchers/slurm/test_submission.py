@@ -12,7 +12,7 @@ import pytest
 from launchers import cli
 from launchers.slurm import batches
 from launchers.slurm.queue import JOBS, NOTES, noting_end, read_jobs
-from launchers.slurm.submission import REVIVALS
+from launchers.slurm.submission import GUARD_MODULE, REVIVALS
 from pvvae.files import write_json
 from tests.launchers.pipelines.pipelines import pipeline_of, prepare, submit
 from tests.launchers.recipe.conftest import write_videos
@@ -171,10 +171,18 @@ def test_a_pending_job_whose_command_has_changed_is_replaced_with_those_after_it
     assert sorted(os.listdir(fake.folder / "queue")) == ["1", "3", "6", "7", "8"]
 
 
-def test_a_guard_that_release_0_6_queued_still_runs(fake, chain):
-    *start, _, path = shlex.split(fake.option(5, "wrap"))
-    fake.end(3, "FAILED", "0:9")
-    (fake.folder / "queue/5").unlink()
-    command = shlex.join([*start, "launchers.machines.submission", path])
-    subprocess.run(["bash", "-c", command], check=True)
-    assert fake.words(6) == fake.words(3)
+def test_a_guard_that_release_0_6_queued_says_what_to_do(fake, chain):
+    command = fake.option(5, "wrap").replace(GUARD_MODULE, "launchers.machines.submission")
+    done = subprocess.run(["bash", "-c", command], capture_output=True, text=True)
+    (line,) = done.stderr.splitlines()
+    assert done.returncode == 1 and "repeat the command that submitted it" in line
+
+
+def test_repeating_the_command_replaces_only_a_guard_that_cannot_run(fake, chain):
+    submit(*chain)
+    assert fake.count == 5
+    note = Path("runs/slurm/guard.json")
+    note.write_text(note.read_text().replace(GUARD_MODULE, "launchers.machines.submission"))
+    submit(*chain)
+    assert sorted(os.listdir(fake.folder / "queue")) == ["1", "2", "3", "4", "6"]
+    assert GUARD_MODULE in fake.option(6, "wrap")

@@ -1,12 +1,10 @@
-"""A trained model in other people's code: old pickles, token ids and impossible sizes."""
+"""A trained model in other people's code: token ids and impossible sizes."""
 
-import pickle
 import warnings
 from dataclasses import replace
 
 import numpy as np
 import pytest
-import torch
 
 from arch.bottlenecks import FSQConfig
 from pvvae.autoencoder import Autoencoder
@@ -15,15 +13,6 @@ from pvvae.pretrained.vae_folder import describe
 from pvvae.toy.shapes import ball_clips
 from tests.arch.small_vit import small
 from tests.support.tiny import tiny_vae
-
-
-@pytest.mark.parametrize("name", ["box:vit", "box:cnn"])
-@torch.no_grad()
-def test_a_model_without_the_attributes_that_came_after_0_6_runs_once_it_is_unpickled(name):
-    vae, x = Autoencoder.from_pretrained(name), torch.zeros(1, 3, 5, 32, 32)
-    right = vae(x).sample
-    del vae._keeps_whole, vae._tiles_help, vae.backbone.encoder.bottleneck
-    assert torch.equal(pickle.loads(pickle.dumps(vae))(x).sample, right)
 
 
 def test_only_the_tokens_of_normalised_latents_get_a_warning():

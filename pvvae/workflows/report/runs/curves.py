@@ -423,8 +423,6 @@ def _lay(axes: Any, ground: Ground, *, frames: int) -> None:
         axes.axvline(start - 0.5, color=INK, linewidth=0.6, alpha=0.6)
 
 
-HEAD = 30
-"""Kept for programs that import it by its former path. A legend takes the room that it needs."""
 WIDTH = 480
 """The width of a stand-alone plot in pixels. Ours: it fits a document's column."""
 
