@@ -102,7 +102,7 @@ def config_classes() -> dict[str, type]:
             visit(path, inner)
 
     for stage in program.names():
-        visit(stage, importlib.import_module(f"stages.{stage}").Config)
+        visit(stage, importlib.import_module(program._modules()[stage]).Config)
     for family in registry.families():
         for name in registry.names(family):
             visit(f"{family.__name__}:{name}", registry.lookup(family, name))
