@@ -2,7 +2,7 @@
 # Build: docker build -f Containerfile -t pvvae .
 # Run:   docker run --gpus all --shm-size 8g -v "$PWD/data":/pvvae/data -v "$PWD/runs":/pvvae/runs -v "$PWD/report":/pvvae/report -v VIDEOS:/videos pvvae data prepare /videos data/mine
 #        VIDEOS is the full path of your folder. Then the same line with `train configs/own/24gb.yaml` and with `report` at its end.
-FROM python:3.11-slim-bookworm
+FROM python:3.14-slim-bookworm
 # NCCL needs libibverbs and its providers for InfiniBand, and would otherwise fall back to TCP.
 RUN apt-get update \
     && apt-get install -y --no-install-recommends build-essential git libibverbs1 ibverbs-providers \

@@ -3,21 +3,20 @@
 # make quickstart              train small VAEs on the bundled videos and write a report
 # make quickstart VIDEOS=DIR   train a VAE and a generator on your own videos
 # make demo                    show what the bundled models do
-# make setup                   create .venv; the other targets do this when they need it
+# make setup                   create .venv (PYTHON=PATH chooses its Python); the other targets do this when they need it
 # make check                   formatting, lint, types and import order
 # make test                    the short tests, in two processes (WORKERS=N)
 # make test-all                every test
 # make fake-gpu                the CUDA builds of torch and its kernels, on a simulated H800
 # make docs                    build the manual into site/
 # CONTRIBUTING.md describes the other targets.
-PYTHON ?= python3
 BIN := .venv/bin
 READY := .venv/.ready
 WORKERS ?= 2
 
 .PHONY: demo train quickstart test test-slow test-all matrix matrix-core remote slurm slurm-core browser browser-core
 .PHONY: fake-gpu fake-gpu-core fake-gpu-setup fake-gpu-compiled fake-gpu-kernels
-.PHONY: test-slow-core environments environments-core durations soak fuzz check docs format setup clean
+.PHONY: test-slow-core environments environments-core durations soak fuzz check docs format setup clean always
 .DELETE_ON_ERROR:
 
 demo: $(READY)
@@ -77,7 +76,7 @@ matrix-core: $(READY)
 		tests/pvvae/engine/test_gradients.py::test_processes_may_compute_in_another_order \
 		'tests/pvvae/engine/test_sequence_parallel.py::test_an_sp_group_computes_what_one_transformer_does[2of2-causal]'
 
-# The S3 client needs an older python-dateutil than .venv has, so it is installed into its own folder.
+# Only this test needs the S3 client and its server, so they are installed into their own folder.
 remote: .remote/.ready
 	@PYTHONPATH=$(CURDIR)/.remote $(BIN)/pytest -m remote tests/pvvae/data/shards/test_remote.py
 
@@ -127,17 +126,14 @@ browser: $(READY)
 	@$(BIN)/python -c "import playwright" 2>/dev/null || $(BIN)/pip install -q playwright==1.66.1
 	@$(BIN)/pytest -m browser $(PAGES) tests/pvvae/workflows/report/test_in_browser.py
 
-# The quick tests and the overfitting test outside the locked environment, with the newest and the oldest packages
-# that setup.py allows. It takes about two hours, and each environment is removed once it has passed.
-PYTHONS ?= 3.11 3.12 3.13
+# Installs the wheel with pip and the newest packages, and runs the overfitting test outside the checkout.
+PYTHONS ?= 3.14 3.15
 environments: $(READY)
-	@for version in $(PYTHONS); do for kind in newest oldest; do \
-		bash tools/environments.sh $$kind $$version && rm -rf .environments/$$kind-$$version || exit 1; \
-	done; done
+	@for version in $(PYTHONS); do bash tools/environments.sh $$version overfit || exit 1; done
 
-# CI reads and writes video with unlocked packages on the newest Python.
-environments-core:
-	@bash tools/environments.sh video $(lastword $(PYTHONS))
+# CI installs the wheel on the newest Python, and trains a few steps.
+environments-core: $(READY)
+	@bash tools/environments.sh $(lastword $(PYTHONS)) steps
 
 # Kills a run fifty times. It takes long, and continues where it was stopped.
 soak: $(READY)
@@ -158,8 +154,8 @@ docs: .venv-docs/.ready
 	@.venv-docs/bin/zensical build --strict --clean
 
 .venv-docs/.ready: locks/requirements-docs.lock
-	@rm -rf .venv-docs && $(PYTHON) -m venv .venv-docs
-	@.venv-docs/bin/pip install -q --disable-pip-version-check -r locks/requirements-docs.lock
+	@rm -rf .venv-docs && "$(or $(PYTHON),$$(bash tools/find_python.sh 3.14 3.15))" -m venv .venv-docs
+	@.venv-docs/bin/pip install -q --disable-pip-version-check --only-binary :all: -r locks/requirements-docs.lock
 	@touch $@
 
 format: $(READY)
@@ -168,9 +164,10 @@ format: $(READY)
 
 setup: $(READY)
 
-# The stamp is written last, so an interrupted setup starts again.
-$(READY): setup.py locks/requirements.lock locks/requirements-torch.lock locks/requirements-source.lock locks/requirements-weights.lock tools/setup.sh
-	@PYTHON=$(PYTHON) bash tools/setup.sh
+# The script returns at once if .venv has the right Python and packages. It writes the stamp last, so
+# an interrupted setup starts again.
+$(READY): always
+	@PYTHON="$(PYTHON)" bash tools/setup.sh
 
 # Removes caches and build products. Runs, data and reports are yours, so they stay.
 clean:

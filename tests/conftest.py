@@ -1,5 +1,6 @@
 """What many tests share: a little real data, and a process group of one."""
 
+import atexit
 import gc
 import os
 import threading
@@ -14,7 +15,7 @@ import torch
 from pvvae import addresses
 from pvvae.run.processes import follow_lifeline
 from tests.support.processes import ROOT, collect_garbage_seldom, forget_power_loss
-from tests.support.tiers import Durations, WithoutExtras, unit_of
+from tests.support.tiers import Durations, unit_of
 from tests.support.toy_clips import pack_toy_clips
 from tests.support.web_server import Server
 
@@ -68,15 +69,12 @@ def pytest_addoption(parser: pytest.Parser) -> None:
     parser.addoption(
         "--tier", choices=("quick", "slow", "slow-core"), help="see tests/support/tiers.py"
     )
-    parser.addoption("--without-extras", action="store_true", help="skip what needs an extra")
     parser.addoption("--store-durations", action="store_true", help="update tests/durations.json")
 
 
 def pytest_configure(config: pytest.Config) -> None:
     if config.getoption("store_durations") and not hasattr(config, "workerinput"):
         config.pluginmanager.register(DURATIONS)
-    if config.getoption("without_extras"):
-        config.pluginmanager.register(WithoutExtras())
 
 
 def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool | None:
@@ -125,3 +123,4 @@ def pytest_collection_finish() -> None:
     """What was imported stays: DeepSpeed collects garbage often, and need not look at it again."""
     gc.collect()
     gc.freeze()
+    atexit.register(gc.unfreeze)  # or Triton reports its frozen objects as leaked

@@ -67,11 +67,15 @@ def test_the_installed_package_is_imported_and_has_the_configs(elsewhere: Path) 
     shipped = [str(path.relative_to(ROOT)) for path in runnable_configs()]
     listed = [line.split()[0] for line in give(elsewhere, pvvae, "configs").splitlines() if line]
     assert sorted(listed) == sorted(shipped)
-    for path in (ROOT / "configs").rglob("*.yaml"):  # those that others extend, too
-        (copy,) = (elsewhere / "fresh/lib").glob(
-            f"python*/site-packages/launchers/{path.relative_to(ROOT)}"
-        )
-        assert copy.read_bytes() == path.read_bytes()
+
+
+@pytest.mark.matrix
+def test_the_wheel_has_every_file_of_the_configs_and_the_packages(elsewhere):
+    (packages,) = (elsewhere / "fresh/lib").glob("python*/site-packages")
+    folders = ("arch", "configs", "launchers", "pvvae", "stages")
+    for name in set(give(ROOT, "git", "ls-files", *folders).splitlines()) - {"configs/README.md"}:
+        copy = packages / ("launchers" if name.startswith("configs/") else "") / name
+        assert copy.read_bytes() == (ROOT / name).read_bytes()
 
 
 @pytest.mark.matrix

@@ -18,7 +18,6 @@ OTHERS = (
     "skimage.metrics",
     "torchmetrics.functional.image",
     "wandb",
-    "onnxruntime",
     "onnxscript",
     "diffusers.pipelines.wan.pipeline_wan",
     "diffusers.pipelines.wan.pipeline_wan_video2video",

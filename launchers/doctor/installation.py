@@ -24,8 +24,6 @@ LOCKS = (
     "locks/requirements-source.lock",
 )
 ROOT = Path(__file__).parents[2]
-OLDEST = (3, 11)
-"""setup.py's python_requires."""
 OPTIONAL = ("flash-attn", "xformers", "diffusers", "onnx", "onnxscript", "polars", "trackio")
 """Packages of setup.py's extras that runs can use."""
 COMPILERS = ("c++", "g++", "clang++")
@@ -34,15 +32,8 @@ COMPILERS = ("c++", "g++", "clang++")
 
 @register_check("python")
 def python(wanted: Wanted) -> Iterator[Finding]:
-    """Check the Python version, and the compiler and headers that ``engine.compile`` needs."""
-    version = platform.python_version()
-    needed = ".".join(map(str, OLDEST))
-    yield Finding(
-        name="python",
-        found=f"{version} in {sys.prefix}",
-        right=sys.version_info[:2] >= OLDEST,
-        advice="" if sys.version_info[:2] >= OLDEST else f"use Python {needed} or newer",
-    )
+    """Name the Python, and check the compiler and headers that ``engine.compile`` needs."""
+    yield Finding(name="python", found=f"{platform.python_version()} in {sys.prefix}")
     compiler = next(filter(None, map(shutil.which, COMPILERS)), None)
     missing = False if wanted.needs("compiler") else None
     yield Finding(
@@ -147,7 +138,7 @@ def unmet(
 
 
 def read_lock(text: str) -> dict[str, str]:
-    """Parse lock file lines like ``torch==2.13.0  # note`` into versions by normalized name."""
+    """Parse lock file lines like ``torch==2.16.0  # note`` into versions by normalized name."""
     found = re.findall(r"^([\w.-]+)==([^\s#;]+)", text, flags=re.MULTILINE)
     return {normal(name): version for name, version in found}
 

@@ -54,6 +54,7 @@ from launchers.recipe.sizes import (
     size_label,
 )
 from pvvae.config import read_overrides
+from pvvae.config.codec import find_config
 from pvvae.config.layers import Change, user_wins
 from pvvae.config.overrides import dotted
 from pvvae.data.video.crops import ENLARGEMENT
@@ -316,9 +317,10 @@ def _sources(
         spans = [getattr(stage.load(), "frames", None) or 1 for stage in stages]
         spans += [reading.span for reading in readings]
         rates = {reading.fps for reading in readings}
+        source = variables["videos"]
         found["videos"] = OwnData(
             variable="videos",
-            source=variables["videos"],
+            source=str(find_config(source)) if source.startswith("configs/") else source,
             frames=max(spans),
             options=_storing(size, rates, options) | options,
             fps=max(filter(None, rates), default=None),

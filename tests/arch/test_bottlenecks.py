@@ -90,8 +90,7 @@ def test_an_exported_graph_gives_the_same_tokens(kind, tmp_path):
     encoder, _ = graphs.whole_clip(vae.backbone, vae.config.backbone, size)
     path = tmp_path / folder.WRITERS[kind](encoder, tmp_path)
     if kind == "onnx":
-        import onnxruntime
-
+        onnxruntime = pytest.importorskip("onnxruntime")  # it has no build for Python 3.15
         z = torch.from_numpy(onnxruntime.InferenceSession(path).run(None, {"x": X.numpy()})[0])
     else:
         z = torch.export.load(path).module()(X)[0]

@@ -8,8 +8,6 @@ import json
 import re
 from collections import Counter
 
-import pytest
-
 from tests.support.processes import ROOT
 
 DURATIONS = ROOT / "tests/durations.json"
@@ -71,29 +69,3 @@ class Durations:
             found = sorted((self._stored | self._measured).items())
             kept = {file: round(seconds, 1) for file, seconds in found if (ROOT / file).is_file()}
             self._path.write_text(json.dumps(kept, indent=0) + "\n")
-
-
-class WithoutExtras:
-    """Reports a test as skipped if it fails for lack of an optional package.
-
-    The extras need newer versions of NumPy and others than the oldest ones that pvvae allows.
-    """
-
-    MISSING = re.compile(
-        r"No module named \\?'(diffusers|huggingface_hub|onnx|polars|skimage|sklearn"
-        r"|torchmetrics|trackio|transformers)"
-        r"|extra \\?'(onnx|peers)|needs? (polars|transformers)|scikit-image is not installed"
-    )
-
-    def _excuse(self, report):
-        if report.failed and (found := self.MISSING.search(report.longreprtext + report.capstderr)):
-            report.outcome, report.longrepr = "skipped", (report.nodeid, 0, found[0])
-        return report
-
-    @pytest.hookimpl(wrapper=True)
-    def pytest_runtest_makereport(self):
-        return self._excuse((yield))
-
-    @pytest.hookimpl(wrapper=True)
-    def pytest_make_collect_report(self):
-        return self._excuse((yield))

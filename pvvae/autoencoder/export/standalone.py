@@ -42,7 +42,7 @@ README = """\
 # A predictive video VAE
 
 This folder has the weights and the code of a PV-VAE, exported by pvvae {version}. It needs Python
-3.11 or later and the packages in `requirements.txt`, but neither pvvae nor DeepSpeed.
+3.14 or later and the packages in `requirements.txt`, but neither pvvae nor DeepSpeed.
 Offline, name this folder and not its name on the hub, which diffusers always looks up.
 
 ```python

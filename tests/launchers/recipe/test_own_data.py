@@ -1,3 +1,5 @@
+import csv
+import shutil
 from pathlib import Path
 
 import numpy as np
@@ -8,6 +10,7 @@ from launchers import cli
 from launchers.jobs.command import StageCommand
 from pvvae.data.shards.index import ShardIndex
 from tests.launchers.recipe.conftest import configs_of, paper, write_videos
+from tests.support.processes import ROOT
 
 
 def heights(config):
@@ -115,3 +118,15 @@ def test_videos_that_cannot_be_used_are_one_problem(videos, size, message):
     write_videos(**videos)
     (problem,) = paper("videos=videos", f"size={size}").problems
     assert message in problem
+
+
+def test_a_shipped_table_of_videos_is_found_from_any_folder(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    table = "configs/box/fruit/films.csv"
+    with open(ROOT / table, newline="") as file:
+        names = [row["file"] for row in csv.DictReader(file)]
+    write_videos()
+    for name in names:
+        shutil.copy(next(Path("videos").rglob("*.mp4")), Path("videos", name))
+    pipeline = paper(f"videos={table}", "prepare.files=videos", "size=tiny")
+    assert pipeline.commands[0].words[2] == str(ROOT / table) and not pipeline.problems

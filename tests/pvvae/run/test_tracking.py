@@ -169,6 +169,7 @@ def test_a_run_whose_id_was_not_kept_goes_on_with_the_one_that_wandb_knows(tmp_p
     assert identity(tmp_path / "run") == first
 
 
+@pytest.mark.skipif(sys.version_info >= (3, 15), reason="trackio needs orjson, which has no build")
 def test_trackio_keeps_every_line_of_a_run_that_went_back_and_goes_on_with_it(tmp_path):
     kept = {"TRACKIO_DIR": str(tmp_path / "kept")}
     done = run_python(["-c", TRACKED, tmp_path / "run"], env=kept)

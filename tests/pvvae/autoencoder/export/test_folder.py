@@ -46,8 +46,7 @@ def caller(path: Path) -> Callable[..., list[Tensor]]:
     if path.suffix == ".pt2":
         program = torch.export.load(path).module()
         return lambda *inputs: nn.Module.__call__(program, *inputs)
-    import onnxruntime
-
+    onnxruntime = pytest.importorskip("onnxruntime")  # it has no build for Python 3.15
     session = onnxruntime.InferenceSession(path, providers=["CPUExecutionProvider"])
     names = [x.name for x in session.get_inputs()]
 
