@@ -23,8 +23,7 @@ def _scikit_image(name: str, sha256: str) -> PackagedFile:
     return PackagedFile(
         name=name,
         package="scikit-image",
-        version="0.26.0",
-        file=f"skimage/data/{name}.png",
+        file=f"/data/{name}.png",  # in skimage or _skimage2
         sha256=sha256,
         licence="public domain or CC0 (the package's data/README.txt)",
     )
