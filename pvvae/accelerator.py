@@ -6,11 +6,9 @@ driver that is too old fails only at the first real use of a GPU.
 """
 
 import ctypes
-import importlib.metadata
 import importlib.util
 import os
 import re
-import shlex
 import shutil
 import sys
 from collections.abc import Iterator
@@ -21,15 +19,10 @@ from pvvae.errors import ConfigError
 
 # --- Old drivers
 
-OLDEST_DRIVER = {11: 450, 12: 525, 13: 580}
+OLDEST_DRIVER = {12: 525, 13: 580}
 """The oldest driver that runs programs of each major CUDA version (NVIDIA's release notes)."""
-FALLBACK_CUDA, FALLBACK_BUILD = 12, "cu126"
-"""The build of the locked torch that runs on the oldest drivers."""
-SOUND_CUDNN = "9.15.1"
-"""The oldest cuDNN that torch uses for attention and for all 3D convolutions in bf16."""
 TOO_OLD = ("driver on your system is too old", "driver version is insufficient")
 """Phrases in the error messages of torch and the CUDA runtime that mean the driver is too old."""
-ROOT = Path(__file__).parents[1]
 
 
 def old_driver_line(driver: str, *, built: str | None = None) -> str | None:
@@ -46,7 +39,7 @@ def old_driver_line(driver: str, *, built: str | None = None) -> str | None:
     needed = _needed_driver(built)
     if found is None or needed is None or max(int(found[1]), _compatibility_driver()) >= needed:
         return None
-    return _line(driver.strip(), built, can_fall_back=int(found[1]) >= OLDEST_DRIVER[FALLBACK_CUDA])
+    return _line(driver.strip(), built)
 
 
 def driver_error_line(error: Exception) -> str | None:
@@ -56,10 +49,10 @@ def driver_error_line(error: Exception) -> str | None:
     # torch reports the newest CUDA that the driver supports, with 12020 for 12.2.
     found = re.search(r"found version (\d+)", str(error))
     if found is None:
-        return _line("of this machine", installed_cuda(), can_fall_back=True)
+        return _line("of this machine", installed_cuda())
     major, minor = int(found[1]) // 1000, int(found[1]) % 1000 // 10
     driver = f"for CUDA {major}.{minor}"
-    return _line(driver, installed_cuda(), can_fall_back=major >= FALLBACK_CUDA)
+    return _line(driver, installed_cuda())
 
 
 @contextmanager
@@ -100,33 +93,13 @@ def _compatibility_driver() -> int:
     return max((int(n[1]) for name in names if (n := re.search(r"so\.(\d{3,})", name))), default=0)
 
 
-def _line(driver: str, built: str | None, *, can_fall_back: bool) -> str:
-    needed, oldest = _needed_driver(built), OLDEST_DRIVER[FALLBACK_CUDA]
+def _line(driver: str, built: str | None) -> str:
+    needed = _needed_driver(built)
     remedy = f"update the driver to {needed} or newer" if needed else "update the driver"
-    if can_fall_back and (needed is None or needed > oldest):
-        remedy += f", or install torch for CUDA 12.6 with {_install_commands()}"
-    return f"the NVIDIA driver {driver} is too old for torch with CUDA {built}; {remedy}"
-
-
-def _install_commands() -> str:
-    """The commands that replace torch and its cuDNN in this environment, from any folder."""
-    setup = ROOT / "tools/setup.sh"
-    if setup.is_file() and Path(sys.prefix).resolve() == (ROOT / ".venv").resolve():
-        return f"`UV_TORCH_BACKEND={FALLBACK_BUILD} bash {shlex.quote(str(setup))}`"
-    builds = [
-        f"{package.name}=={package.version.partition('+')[0]}+{FALLBACK_BUILD}"
-        for name in ("torch", "torchvision")
-        for package in list(importlib.metadata.distributions(name=name))[:1]
-    ]
-    index = f"https://download.pytorch.org/whl/{FALLBACK_BUILD}"
-    torch = pip_command(*builds, "--extra-index-url", index)
-    cudnn = pip_command(f"nvidia-cudnn-cu{FALLBACK_CUDA}>={SOUND_CUDNN}")
-    return f"`{torch}`, and then, on an A100, an RTX 30 or later, `{cudnn}`"
-
-
-def pip_command(*words: str) -> str:
-    """The command that installs packages into this environment."""
-    return shlex.join([sys.executable, "-m", "pip", "install", *words])
+    return (
+        f"the NVIDIA driver {driver} is too old for torch with CUDA {built}; {remedy}, or, on a "
+        "data-centre GPU, put NVIDIA's cuda-compat libraries into LD_LIBRARY_PATH"
+    )
 
 
 # --- Devices, threads and memory

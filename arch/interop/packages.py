@@ -1,40 +1,12 @@
-"""Loading xformers' CUDA runtime, torchvision and diffusers, which may be missing or mismatched."""
+"""Loading torchvision and diffusers, which may be missing or mismatched."""
 
-import contextlib
-import ctypes
 import importlib
-import importlib.metadata
 import sys
 import warnings
-from functools import cache
 from types import ModuleType
 from typing import Any
 
 import torch
-
-# --- xformers
-
-CUDA_RUNTIME_DISTRIBUTION = "nvidia-cuda-runtime-cu12"
-CUDA_RUNTIME_LIBRARY = "nvidia/cuda_runtime/lib/libcudart.so.12"
-
-
-@cache
-def load_for_xformers() -> None:
-    """Load the CUDA 12 runtime, if it and xformers are installed. Call before importing xformers.
-
-    xformers' wheels link to it although torch brings CUDA 13, and pip puts it where the dynamic
-    loader does not look. Without it, xformers imports with a warning and then refuses every call.
-    """
-    with contextlib.suppress(importlib.metadata.PackageNotFoundError, OSError):
-        importlib.metadata.distribution("xformers")
-        ctypes.CDLL(
-            str(
-                importlib.metadata.distribution(CUDA_RUNTIME_DISTRIBUTION).locate_file(
-                    CUDA_RUNTIME_LIBRARY
-                )
-            )
-        )
-
 
 # --- torchvision
 
@@ -109,7 +81,6 @@ def class_of_diffusers(name: str) -> Any:
     """
     try:
         import_torchvision()  # diffusers imports it where it finds it
-        load_for_xformers()  # likewise
         return getattr(importlib.import_module("diffusers"), name)
     except (ImportError, AttributeError) as error:
         raise ValueError(

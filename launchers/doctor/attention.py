@@ -11,7 +11,6 @@ from typing import Final
 import torch
 from torch import Tensor
 
-from arch.interop.packages import load_for_xformers
 from arch.layers.attention import IntervalMask, Mask
 from arch.layers.attention.kernels import (
     KERNELS,
@@ -50,7 +49,6 @@ allows 600 for checking its nodes."""
 @register_check("attention")
 def attention(wanted: Wanted) -> Iterator[Finding]:
     """Compare each installed kernel with torch's own in double precision, on a small input."""
-    load_for_xformers()
     for name, kernel in KERNELS.items():
         if awaits_verification(name) and is_installed(name):
             yield first_verification(name)

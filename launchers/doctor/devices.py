@@ -6,7 +6,7 @@ import subprocess
 from collections.abc import Iterator, Mapping
 
 from launchers.doctor.findings import Finding, Wanted, in_bytes, register_check
-from pvvae.accelerator import SOUND_CUDNN, VISIBLE, driver_error_line, old_driver_line, pip_command
+from pvvae.accelerator import VISIBLE, driver_error_line, old_driver_line
 from pvvae.allocation import DRIVER_REMEDY, missing_driver
 
 SMI = "nvidia-smi"
@@ -60,10 +60,6 @@ def has_usable_gpu() -> bool:
     return torch.cuda.is_available() and cuda_error() is None
 
 
-OLD_CUDNN = 91_500
-"""The newest cuDNN that torch 2.13 refuses to use for attention (its sdp_utils.cpp)."""
-
-
 @register_check("devices")
 def devices(wanted: Wanted) -> Iterator[Finding]:
     """Check the NVIDIA driver, CUDA, cuDNN, and the number and free memory of the visible GPUs."""
@@ -80,9 +76,10 @@ def devices(wanted: Wanted) -> Iterator[Finding]:
             right=False,
             advice=f"use --processes {seen}, or show it more in {VISIBLE}",
         )
-    if seen and torch.cuda.is_bf16_supported(including_emulation=False):  # cuDNN 9.11 ended others
-        version = torch.backends.cudnn.version()  # type: ignore[no-untyped-call]
-        yield cudnn(version or 0, built=built or "")
+    if seen:
+        version = torch.backends.cudnn.version() or 0  # type: ignore[no-untyped-call]
+        found = f"{version // 10_000}.{version // 100 % 100}.{version % 100}"
+        yield Finding(name="cudnn", found=found)
     for index in range(seen):
         free, total = torch.cuda.mem_get_info(index)
         needed = wanted.device_bytes
@@ -98,27 +95,6 @@ def devices(wanted: Wanted) -> Iterator[Finding]:
             else "`pvvae plan` shows which ZeRO stage, recomputation or batch "
             "fits; nvidia-smi who has the rest",
         )
-
-
-def cudnn(version: int, *, built: str) -> Finding:
-    """Check the version of cuDNN, which is too old in torch's wheels for older CUDA.
-
-    Up to 9.15.0 torch's attention does without it on Hopper; and with 9.8 to 9.14 so do 3D
-    convolutions in half precision whose channels are not last in memory, as in discriminators.
-
-    Args:
-        version: the cuDNN version as torch reports it; 91002 is 9.10.2.
-        built: the CUDA that torch was built for.
-    """
-    recent = version > OLD_CUDNN
-    package = f"nvidia-cudnn-cu{built.partition('.')[0]}"
-    install = pip_command(f"{package}>={SOUND_CUDNN}")
-    return Finding(
-        name="cudnn",
-        found=f"{version // 10_000}.{version // 100 % 100}.{version % 100}",
-        right=True if recent else None,
-        advice="" if recent else f"slow at attention and 3D convolutions in bf16: {install}",
-    )
 
 
 def judge(

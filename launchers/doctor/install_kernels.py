@@ -1,19 +1,14 @@
 """Installing the builds of flash-attn and xformers that suit this GPU, and verifying them."""
 
-import os
 import re
-import shutil
 import subprocess
 import sys
 from collections.abc import Sequence
-from importlib.metadata import distributions, version
-from pathlib import Path
+from importlib.metadata import version
 from typing import cast
 
 import torch
-from packaging.version import Version
 
-from arch.interop import packages
 from arch.layers.attention import Backend
 from arch.layers.attention.kernels import (
     FLASH2,
@@ -74,16 +69,13 @@ def major_of_cluster() -> int | None:
 
 
 OPTION = "--install-kernels"
-VERSIONS = {"flash-attn-4": "4.0.0b43", "flash-attn": "2.8.3.post2", "xformers": "0.0.35"}
+VERSIONS = {"flash-attn-4": "4.0.0b45", "flash-attn": "2.8.3.post2", "xformers": "0.0.36"}
 """The releases whose interfaces arch/layers/attention is written for."""
-COMPANIONS = {
-    "flash-attn-4": {"nvidia-cutlass-dsl": "4.9.0", "quack-kernels": "0.6.5"},
-    "flash-attn": {},
-    "xformers": {packages.CUDA_RUNTIME_DISTRIBUTION: "12.9.79"},
-}
-"""What is pinned with each: version 4's compiler, and the CUDA runtime that xformers links to."""
-NO_CXX17_FROM = "2.14"
-"""flash-attn 2 is built as C++17, which the headers of this torch refuse (flash-attention#2863)."""
+FLASH4_COMPILER = ("nvidia-cutlass-dsl==4.9.1", "quack-kernels==0.6.5")
+HAS_FLASH4 = sys.version_info < (3, 15)
+"""Whether the compiler of version 4 has a build for this Python."""
+TORCH_INDEX = "https://download.pytorch.org/whl"
+"""The attention of xformers is in the package mslk, which is here. PyPI's mslk is empty."""
 FLASH4_FIRST = (9, 10, 11)
 """Major compute capabilities that version 4 is tuned for: Hopper and data-centre Blackwell."""
 
@@ -123,8 +115,11 @@ def choose_packages(names: Sequence[str], *, major: int) -> list[str]:
     Raises:
         ConfigError: if one cannot train on it, or they conflict with each other or the environment.
     """
-    best = ["flash-attn", "xformers"] if major in FLASH2.backward_on else ["xformers"]
-    chosen = list(names) or (["flash-attn-4"] if major in FLASH4_FIRST else best)
+    chosen = list(names) or ["flash-attn-4" if major in FLASH4_FIRST and HAS_FLASH4 else "xformers"]
+    if "flash-attn-4" in chosen and not HAS_FLASH4:
+        raise ConfigError(
+            f"{OPTION}: flash-attn-4 has no build for this Python; set up with Python 3.14"
+        )
     for kernel in (FLASH2, FLASH4):
         if kernel.install in chosen and major not in kernel.backward_on:
             raise ConfigError(
@@ -146,34 +141,15 @@ def _install(name: str, *, major: int, is_here: bool) -> Finding:
     def failed(found: str, advice: str = "see above; training works without it") -> Finding:
         return Finding(name=name, found=found, right=False, advice=advice)
 
-    cuda, new = torch.version.cuda or "", not is_installed(name)
+    new = not is_installed(name)
     if new or _is_unsound(name):
-        extra = "[cu13]" if name == "flash-attn-4" and cuda.startswith("13.") else ""
-        words = [f"{name}{extra}=={VERSIONS[name]}"]
-        words += [f"{other}=={release}" for other, release in COMPANIONS[name].items()]
-        # Naming torch keeps pip from replacing it to satisfy a dependency.
-        words.append(f"torch=={version('torch')}")
-        if name == "flash-attn":
-            if Version(version("torch")).release >= Version(NO_CXX17_FROM).release:
-                advice = (
-                    "use the torch of locks/requirements-torch.lock, or do without: "
-                    "torch has this kernel"
-                )
-                return failed(f"does not compile against torch {version('torch')}", advice)
-            if (found := _nvcc_major()) != cuda.partition(".")[0]:
-                advice = f"load or install the CUDA {cuda} toolkit, or set CUDA_HOME"
-                state = "missing" if found is None else f"of CUDA {found}"
-                return failed(f"is built from source, and nvcc is {state}", advice)
-            words.append("--no-build-isolation")  # its setup.py imports torch
+        if name == "flash-attn":  # it asks for C++17, and torch for C++20 (flash-attention#2863)
+            advice = "install a build of your own, or do without: torch has this kernel"
+            return failed(f"does not compile against torch {version('torch')}", advice)
         if not is_here:  # before pip runs, so that an interruption leaves nothing unmarked
             mark_of(name).touch()
-        cudnn = _cudnn()
-        # One architecture and few jobs: by default the build takes hours and can exhaust memory.
-        if not _run("pip", "install", *words, FLASH_ATTN_CUDA_ARCHS=f"{major}0", MAX_JOBS="4"):
+        if not all(_run("pip", "install", *words) for words in _pip_arguments(name)):
             return failed("pip could not install it")
-        # pip goes back to the cuDNN that torch names, which the set-up may have replaced.
-        if cudnn and _cudnn() != cudnn and not _run("pip", "install", "--no-deps", *cudnn):
-            return failed("pip has replaced cuDNN", f"run `pip install {cudnn[0]}`")
     if not is_here:
         later = "installed, and unused until it is verified on a GPU"
         if not awaits_verification(name):
@@ -187,9 +163,15 @@ def _install(name: str, *, major: int, is_here: bool) -> Finding:
     return failed("failed verification", f"run `pip uninstall {name}`, then this command again")
 
 
-def _cudnn() -> list[str]:
-    """The installed cuDNN for CUDA 12 as a requirement, if there is one."""
-    return [f"{one.name}=={one.version}" for one in distributions(name="nvidia-cudnn-cu12")]
+def _pip_arguments(name: str) -> list[list[str]]:
+    """The arguments of each ``pip install`` that flash-attn 4 or xformers needs."""
+    cuda = (torch.version.cuda or "").replace(".", "")
+    keep_torch = f"torch=={version('torch')}"  # or pip may replace it to satisfy a dependency
+    if name == "xformers":
+        mslk = ["--upgrade", "--no-deps", "mslk", "--index-url", f"{TORCH_INDEX}/cu{cuda}"]
+        return [mslk, [f"{name}=={VERSIONS[name]}", keep_torch]]
+    extra = "[cu13]" if cuda.startswith("13") else ""
+    return [[f"{name}{extra}=={VERSIONS[name]}", *FLASH4_COMPILER, keep_torch]]
 
 
 def _is_unsound(name: str) -> bool:
@@ -199,23 +181,9 @@ def _is_unsound(name: str) -> bool:
     return name == "xformers" and installation_fault() is not None
 
 
-def _nvcc_major() -> str | None:
-    """The major CUDA version of the compiler that torch builds extensions with, if there is one."""
-    home = os.environ.get("CUDA_HOME") or os.environ.get("CUDA_PATH")
-    nvcc = f"{home}/bin/nvcc" if home else shutil.which("nvcc") or "/usr/local/cuda/bin/nvcc"
-    try:
-        said = subprocess.run([nvcc, "--version"], capture_output=True, text=True).stdout
-    except OSError:
-        return None
-    found = re.search(r"release (\d+)\.", said)
-    return found[1] if found else None
-
-
-def _run(module: str, *words: str, **defaults: str) -> bool:
-    """Whether ``python -m module`` succeeds, with ``defaults`` for unset environment variables."""
-    path = os.pathsep.join([str(Path(sys.executable).parent), *os.get_exec_path()])  # for ninja
-    environment = {**defaults, **os.environ, "PATH": path}
-    return subprocess.run([sys.executable, "-m", module, *words], env=environment).returncode == 0
+def _run(module: str, *words: str) -> bool:
+    """Whether ``python -m module`` succeeds."""
+    return subprocess.run([sys.executable, "-m", module, *words]).returncode == 0
 
 
 if __name__ == "__main__":

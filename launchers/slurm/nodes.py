@@ -68,8 +68,6 @@ OWN = ("driver", "doctor", "attention: sdpa")
 """The doctor's checks that blame a node even if the job has no other node to compare it with."""
 RATES = ("read rate", "write rate")
 """The doctor's checks that never exclude a node, since they depend on the load on the disk."""
-NOTED = ("cudnn",)
-"""The doctor's checks whose advice a job prints even if they find no fault."""
 PORTS = range(20_000, 32_000)
 """The rendezvous ports, of which a job's id chooses one. Linux gives ports from 32,768 on to
 outgoing connections, so those may be taken."""
@@ -184,17 +182,12 @@ def examine_nodes(
     return wrong_nodes(found)
 
 
-def _is_notable(finding: Mapping[str, Any]) -> bool:
-    """Whether a node's finding is a fault, or has advice that a login node cannot give."""
-    return finding["right"] is False or (finding["name"] in NOTED and bool(finding["advice"]))
-
-
 def told_of(found: Mapping[str, Sequence[Mapping[str, Any]]]) -> list[str]:
-    """One line for each notable finding, with the nodes that have it."""
+    """One line for each fault, with the nodes that have it."""
     where: dict[tuple[str, str], list[str]] = {}
     for node, findings in found.items():
         for each in findings:
-            if _is_notable(each):
+            if each["right"] is False:
                 line = f"{each['name']}: {each['found']}; {each['advice']}"
                 where.setdefault((each["name"], line), []).append(node)
     return [f"doctor: {', '.join(nodes)}: {line}" for (_, line), nodes in where.items()]

@@ -22,7 +22,7 @@ def main(kernels, *arguments):
     with tempfile.TemporaryDirectory() as cache:  # a cached kernel would not be built again
         environment = os.environ | {
             "LD_PRELOAD": str(INSTALLED / "libcuda.so.1"),
-            "PYTHONPATH": os.pathsep.join(map(str, (INSTALLED / "torch", INSTALLED / kernels))),
+            "PYTHONPATH": str(INSTALLED / kernels),
             "FLASH_ATTENTION_ARCH": "sm_90",
             "FLASH_ATTENTION_NUM_SMS": "132",
             "CUTE_DSL_ARCH": "sm_90a",

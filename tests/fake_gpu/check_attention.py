@@ -115,15 +115,9 @@ else:
         assert attention_operators(device) == {f"{stem}forward", f"{stem}backward"}
         assert queries_of(device, f"{stem}forward") == expected_queries(mask, width)
 
-    @pytest.mark.parametrize("width", HEADS)
-    @pytest.mark.parametrize("name", MASKS)
-    def test_xformers_takes_every_mask(name, width, device, monkeypatch):
-        tensor = torch.tensor  # pinned memory needs a driver
-        monkeypatch.setattr(torch, "tensor", lambda *a, pin_memory=False, **k: tensor(*a, **k))
-        mask = attend("xformers", name, width)
-        forward, backward = "xformers_flash::flash_fwd", "xformers_flash::flash_bwd"
-        assert attention_operators(device) == {forward, backward}
-        assert queries_of(device, forward) == expected_queries(mask, width)
+    def test_xformers_without_mslk_is_refused_with_the_command_that_installs_it(device):
+        with pytest.raises(ValueError, match=r"without mslk; run `pvvae doctor --install-kernels"):
+            attend("xformers", "all", 64)
 
     @pytest.mark.parametrize("width", HEADS)
     @pytest.mark.parametrize("name", MASKS)

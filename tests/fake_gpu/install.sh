@@ -1,15 +1,18 @@
 #!/usr/bin/env bash
-# Installs the locked CUDA packages into .fake-gpu (about 6 GB), and builds the pretended driver.
-# They shadow those of .venv, which supplies everything else. flash-attn 2 and 4 overwrite each
-# other's files, so each lock file has a folder of its own.
+# Installs the locked attention kernels into .fake-gpu, and builds the pretended driver. flash-attn 2
+# and 4 overwrite each other's files, so each lock file has a folder of its own.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 if [ "$(uname -sm)" != "Linux x86_64" ] || ! command -v gcc >/dev/null; then
     echo "make fake-gpu: needs Linux on x86-64, and gcc" >&2
     exit 2
 fi
-# uv reads none of pip's settings. Only the main index is passed on: further ones may offer a
-# CPU build of the same torch, which would be preferred.
+packages=$(echo .venv/lib/python3*/site-packages)
+if [ ! -d "$packages/nvidia/cu13" ] || [[ $packages != */python$(<.python-version)/* ]]; then
+    echo "make fake-gpu: needs Python $(<.python-version) and the default build of torch; run \`UV_TORCH_BACKEND= make setup\`" >&2
+    exit 2
+fi
+# uv reads none of pip's settings.
 index=$(.venv/bin/python -m pip config list | sed -n "s/^[^.]*\.index-url='\(.*\)'\$/\1/p" | head -1)
 if [ -n "$index" ]; then export UV_DEFAULT_INDEX=${UV_DEFAULT_INDEX:-$index}; fi
 export UV_HTTP_TIMEOUT=${UV_HTTP_TIMEOUT:-300}
@@ -20,7 +23,7 @@ install() {
     .venv/bin/uv pip install -q --python .venv/bin/python --no-deps --no-build-isolation \
         --target ".fake-gpu/$1" -r "tests/fake_gpu/$1.lock"
 }
-for name in torch flash4 flash2; do
+for name in flash4 flash2; do
     # The copy of the lock file comes last, so an interrupted installation is repeated.
     cmp -s "tests/fake_gpu/$name.lock" ".fake-gpu/$name/lock" && continue
     echo "Installing tests/fake_gpu/$name.lock ..."
@@ -28,4 +31,4 @@ for name in torch flash4 flash2; do
     cp "tests/fake_gpu/$name.lock" ".fake-gpu/$name/lock"
 done
 gcc -shared -fPIC -Wl,-soname,libcuda.so.1 -o .fake-gpu/libcuda.so.1 tests/fake_gpu/driver.c \
-    -I .fake-gpu/torch/nvidia/cu13/include -I .fake-gpu/torch/triton/backends/nvidia/include
+    -I "$packages/nvidia/cu13/include" -I "$packages/triton/backends/nvidia/include"

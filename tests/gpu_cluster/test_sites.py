@@ -99,7 +99,7 @@ def test_an_old_driver_is_refused_before_the_queue_and_in_a_job(start, toy):
     cluster = start(Site(driver="535.104.05"))
     write_pipeline(cluster, f"pvvae train {toy}")
     status, said = cluster.shell(SUBMIT, check=False)
-    assert status == 2 and "driver 535.104.05 is too old" in said and "cu126" in said
+    assert status == 2 and "driver 535.104.05 is too old" in said and "cuda-compat" in said
     assert not (cluster.home / "runs").exists()
 
     status, said = cluster.shell("srun --gpus=1 pvvae doctor", check=False)

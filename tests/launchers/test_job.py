@@ -104,14 +104,6 @@ def test_the_node_that_failed_first_decides_whether_a_job_is_requeued(
     assert mocks["requeue"].call_count == (status != job.MISTAKE)
 
 
-def test_a_job_names_an_old_cudnn_and_keeps_its_node():
-    versions = {"n1": 91_002, "n2": 92_000}
-    found = {node: data([devices.cudnn(one, built="12.6")]) for node, one in versions.items()}
-    (line,) = nodes.told_of(found)
-    assert line.startswith("doctor: n1: cudnn: 9.10.2") and "'nvidia-cudnn-cu12>=9.15.1'" in line
-    assert nodes.wrong_nodes(found) == {}
-
-
 @pytest.mark.parametrize(("signalled", "recorded"), [("", "n1 3\n"), ("kill -TERM $PPID", "")])
 def test_a_node_that_is_told_to_end_waits_for_its_launcher_and_is_not_blamed(
     signalled, recorded, tmp_path

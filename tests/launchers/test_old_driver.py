@@ -2,7 +2,6 @@
 
 import json
 import os
-import shlex
 import subprocess
 import sys
 
@@ -12,7 +11,6 @@ import torch._dynamo  # it inspects the functions that the fixture replaces
 
 from launchers import cli
 from launchers.studies.attempt import machine
-from pvvae import accelerator
 from pvvae.accelerator import driver_error_line, old_driver_line
 from pvvae.engine import processes
 from pvvae.errors import ConfigError
@@ -77,8 +75,8 @@ def test_a_study_can_still_record_its_machine(old_driver):
 @pytest.mark.parametrize(
     ("driver", "built", "remedy"),
     [
-        ("535.104.05", "13.0", "cu126"),
-        ("579.9\n", "13.0", "cu126"),
+        ("535.104.05", "13.0", "cuda-compat"),
+        ("579.9\n", "13.0", "cuda-compat"),
         ("470.57.02", "13.0", "update the driver to 580 or newer"),
         ("470.57.02", "12.6", "update the driver to 525 or newer"),
         ("580.65.06", "13.0", None),
@@ -90,7 +88,6 @@ def test_a_study_can_still_record_its_machine(old_driver):
 def test_a_version_gets_a_remedy_that_suits_it(driver, built, remedy):
     line = old_driver_line(driver, built=built)
     assert line is None if remedy is None else remedy in line
-    assert ("cu126" in (line or "")) == (remedy == "cu126")
 
 
 def test_a_forward_compatibility_library_makes_an_old_driver_do(monkeypatch, tmp_path):
@@ -101,21 +98,6 @@ def test_a_forward_compatibility_library_makes_an_old_driver_do(monkeypatch, tmp
 
 def test_other_errors_are_not_blamed_on_the_driver():
     assert driver_error_line(RuntimeError("Error 802: system not yet initialized")) is None
-
-
-def test_the_remedy_is_for_the_environment_in_use(monkeypatch, tmp_path):
-    def remedy():
-        return shlex.split(old_driver_line("535.1", built="13.0").split("`")[1])
-
-    root = tmp_path / "my project"
-    (root / "tools").mkdir(parents=True)
-    (root / "tools/setup.sh").touch()
-    monkeypatch.setattr(accelerator, "ROOT", root)
-    release = torch.__version__.partition("+")[0]
-    assert remedy()[:5] == [sys.executable, "-m", "pip", "install", f"torch=={release}+cu126"]
-    assert "nvidia-cudnn-cu12>=9.15.1" in old_driver_line("535.1", built="13.0").split("`")[3]
-    monkeypatch.setattr(sys, "prefix", str(root / ".venv"))
-    assert remedy() == ["UV_TORCH_BACKEND=cu126", "bash", str(root / "tools/setup.sh")]
 
 
 def test_the_build_of_torch_is_read_without_importing_it(tmp_path):

@@ -21,7 +21,6 @@ from torch.autograd.function import once_differentiable
 from torch.nn.attention import SDPBackend, sdpa_kernel
 from torch.nn.attention.flex_attention import BlockMask, create_block_mask, flex_attention
 
-from arch.interop.packages import load_for_xformers
 from arch.layers.attention.mask import IntervalMask, Mask, PrefixMask
 
 
@@ -331,7 +330,6 @@ def _ends(lengths: list[int], like: Tensor) -> Tensor:
 # --- xformers
 
 XFORMERS_OPS = "xformers.ops"
-XFORMERS_LIBRARY = "xformers._cpp_lib"
 XFORMERS_BIASES = "xformers.ops.fmha.attn_bias"
 
 
@@ -367,12 +365,10 @@ class EfficientKernel(PackedKernel):
 @constant
 def installation_fault() -> str | None:
     """Why the installed xformers can take no call at all, or None."""
-    load_for_xformers()
     if not importable(XFORMERS_OPS):
         return "cannot be imported; install xformers"
-    library = module_or_none(XFORMERS_LIBRARY)
-    if library is not None and not vars(library).get("_built_with_cuda", True):
-        return "cannot load its CUDA library; run `pvvae doctor --install-kernels xformers`"
+    if not hasattr(loaded(XFORMERS_OPS), "memory_efficient_attention"):
+        return "has no attention without mslk; run `pvvae doctor --install-kernels xformers`"
     return None
 
 
@@ -419,8 +415,7 @@ def block_mask(mask: IntervalMask | PrefixMask, queries: int, device: torch.devi
     begin, end = mask.bounds(queries) if isinstance(mask, PrefixMask) else mask.bounds(device)
 
     def sees(clip: Tensor, head: Tensor, query: Tensor, key: Tensor) -> Tensor:
-        # torch 2.10 cannot index with an integer beside a tensor here.
-        row = clip if len(begin) > 1 else torch.zeros_like(clip)
+        row = clip if len(begin) > 1 else 0
         return (begin[row, query] <= key) & (key < end[row, query])
 
     clips = len(begin) if len(begin) > 1 else None

@@ -21,11 +21,6 @@ from av.stream import Disposition
 from pvvae.data.video.conversion import MAX_PIXELS, DisplayError, check_size
 from pvvae.errors import ConfigError
 
-ANY_TITLES: dict[str, Any] = (
-    {"metadata_errors": "replace"} if av.__version__.startswith("18.") else {}
-)
-"""Options that accept a title in any encoding. Later versions of PyAV always do, and lack them."""
-
 # --- Detecting truncated files
 
 _FIRST_BOXES = (b"ftyp", b"moov", b"mdat", b"wide", b"free", b"skip", b"pnot")
@@ -203,7 +198,7 @@ def _container(source: Path | str | bytes | BinaryIO, more: Mapping[str, str] = 
         file.seek(0)  # FFmpeg begins where the file is
     options = {"format_whitelist": ",".join(FORMATS), "protocol_whitelist": "file", **more}
     try:
-        return av.open(file, options=options, **ANY_TITLES)
+        return av.open(file, options=options)
     except av.ArgumentError:
         known = ", ".join(FORMATS)
         raise DamagedError(

@@ -1,6 +1,6 @@
 """Driver, CUDA and the GPUs that processes see, as a driver and torch would tell of them."""
 
-from launchers.doctor.devices import cudnn, judge, processes_here
+from launchers.doctor.devices import judge, processes_here
 from launchers.doctor.findings import Finding, Wanted
 
 LISTED = ["NVIDIA H100, 570.1, 81559 MiB"] * 4
@@ -49,15 +49,8 @@ def test_processes_are_those_asked_for():
     assert processes_here(Wanted(processes=3)) == 3
 
 
-def test_a_cudnn_that_torch_does_without_has_the_line_that_brings_a_newer_one():
-    assert (cudnn(92000, built="13.0").right, cudnn(92000, built="13.0").found) == (True, "9.20.0")
-    old = cudnn(91002, built="12.6")
-    assert (old.right, old.found) == (None, "9.10.2")
-    assert old.advice.endswith("pip install 'nvidia-cudnn-cu12>=9.15.1'")
-
-
 def test_a_driver_too_old_for_torch_is_named_and_not_the_visible_devices():
     found = _last(LISTED, built="13.0", seen=0)
     assert found.right is False
     assert found.advice.startswith("the NVIDIA driver 570.1 is too old for torch with CUDA 13.0")
-    assert "cu126" in found.advice
+    assert "cuda-compat" in found.advice

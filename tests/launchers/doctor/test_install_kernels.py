@@ -25,20 +25,20 @@ def install(monkeypatch, tmp_path):
     monkeypatch.setenv("PVVAE_CACHE", str(tmp_path / "cache"))
     monkeypatch.setattr(client, "told", lambda *_, **__: "")
 
-    def run(major, *names, verifies=True, nvcc="13", installed=(), sound=True, release="2.13.0"):
+    def run(major, *names, verifies=True, installed=(), sound=True, python=(3, 14)):
         commands = []
 
-        def noted(module, *words, **defaults):
+        def noted(module, *words):
             commands.append(" ".join(words) if module == "pip" else f"verify {words[-1]}")
             return module == "pip" or verifies
 
         monkeypatch.setattr(torch.cuda, "is_available", lambda: major is not None)
         monkeypatch.setattr(installer, "has_usable_gpu", lambda: major is not None)
-        monkeypatch.setattr(torch.version, "cuda", "13.0")
+        monkeypatch.setattr(torch.version, "cuda", "13.2")
         monkeypatch.setattr(installer, "capability", lambda device: (major, 0))
-        monkeypatch.setattr(installer, "version", lambda name: release)
+        monkeypatch.setattr(installer, "version", lambda name: "2.16.0")
         monkeypatch.setattr(installer, "is_installed", lambda name: name in installed)
-        monkeypatch.setattr(installer, "_nvcc_major", lambda: nvcc)
+        monkeypatch.setattr(installer, "HAS_FLASH4", python < (3, 15))
         monkeypatch.setattr(installer, "is_older", lambda name, than: not sound)
         monkeypatch.setattr(installer, "installation_fault", lambda: None if sound else "fault")
         monkeypatch.setattr(installer, "_run", noted)
@@ -48,20 +48,19 @@ def install(monkeypatch, tmp_path):
 
 
 FOUR = [
-    "install flash-attn-4[cu13]==4.0.0b43 nvidia-cutlass-dsl==4.9.0 quack-kernels==0.6.5 "
-    "torch==2.13.0",
+    "install flash-attn-4[cu13]==4.0.0b45 nvidia-cutlass-dsl==4.9.1 quack-kernels==0.6.5 "
+    "torch==2.16.0",
     "verify flash-attn-4",
 ]
-TWO = ["install flash-attn==2.8.3.post2 torch==2.13.0 --no-build-isolation", "verify flash-attn"]
 XFORMERS = [
-    "install xformers==0.0.35 nvidia-cuda-runtime-cu12==12.9.79 torch==2.13.0",
+    "install --upgrade --no-deps mslk --index-url https://download.pytorch.org/whl/cu132",
+    "install xformers==0.0.36 torch==2.16.0",
     "verify xformers",
 ]
 
 
 @pytest.mark.parametrize(
-    ("major", "commands"),
-    [(7, XFORMERS), (8, TWO + XFORMERS), (9, FOUR), (10, FOUR), (12, TWO + XFORMERS)],
+    ("major", "commands"), [(7, XFORMERS), (8, XFORMERS), (9, FOUR), (10, FOUR), (12, XFORMERS)]
 )
 def test_each_gpu_gets_its_builds_verified(install, major, commands):
     assert install(major) == (0, commands)
@@ -77,37 +76,24 @@ def test_an_installation_with_a_known_fault_is_repaired(install):
     assert install(7, installed=["xformers"], sound=False) == (0, XFORMERS)
 
 
-@pytest.mark.parametrize("nvcc", [None, "12"])
-def test_without_torchs_own_compiler_xformers_is_still_installed(install, nvcc, capsys):
-    assert install(8, nvcc=nvcc) == (1, XFORMERS)
-    assert "CUDA 13.0 toolkit" in capsys.readouterr().out
+def test_version_2_is_never_built_but_a_users_own_build_is_verified(install, capsys):
+    assert install(8, "flash-attn", "xformers") == (1, XFORMERS)
+    assert "does not compile against torch 2.16.0" in capsys.readouterr().out
+    assert install(8, "flash-attn", installed=["flash-attn"]) == (0, ["verify flash-attn"])
 
 
-def test_version_2_is_not_built_against_a_torch_that_refuses_it(install, capsys):
-    assert install(8, "flash-attn", release="2.14.1+cu130") == (1, [])
-    assert "does not compile against torch 2.14.1" in capsys.readouterr().out
-
-
-def test_the_compilers_version_is_read_from_cuda_home(tmp_path, monkeypatch):
-    monkeypatch.setenv("CUDA_HOME", str(tmp_path))
-    assert installer._nvcc_major() is None
-    (tmp_path / "bin").mkdir()
-    (tmp_path / "bin/nvcc").write_text("#!/bin/sh\necho Cuda compilation tools, release 12.4\n")
-    (tmp_path / "bin/nvcc").chmod(0o755)
-    assert installer._nvcc_major() == "12"
+def test_a_python_without_a_build_of_version_4_gets_xformers(install, capsys):
+    assert install(9, python=(3, 15)) == (0, XFORMERS)
+    assert install(9, "flash-attn-4", python=(3, 15)) == (2, [])
+    assert "set up with Python 3.14" in capsys.readouterr().err
 
 
 def test_the_pretended_device_is_tested_with_the_versions_that_users_get():
     locked = {
         word for p in (ROOT / "tests/fake_gpu").glob("*.lock") for word in p.read_text().split()
     }
-    pins = installer.VERSIONS | {k: v for c in installer.COMPANIONS.values() for k, v in c.items()}
-    ours = [
-        w
-        for w in (ROOT / "locks/requirements-torch.lock").read_text().split()
-        if w.startswith("torch==")
-    ]
-    assert {*ours, *(f"{name}=={release}" for name, release in pins.items())} <= locked
+    pins = {f"{name}=={release}" for name, release in installer.VERSIONS.items()}
+    assert {*pins, *installer.FLASH4_COMPILER} <= locked
 
 
 @pytest.mark.parametrize(
@@ -136,7 +122,7 @@ def test_a_login_node_installs_for_the_named_gpu_and_verifies_nothing(install, o
     ("listed", "commands"),
     [
         ("(null) (null)\ngpu:h800:8(S:0-1) (null)\ngpu:nvidia_h100_80gb:4 ib", FOUR[:1]),
-        ("gpu:8 ib,a100", [TWO[0], XFORMERS[0]]),
+        ("gpu:8 ib,a100", XFORMERS[:2]),
         ("gpu:h800:8 (null)\ngpu:a100:8 (null)", []),
         ("gpu:h800:8 (null)\ngpu:8 (null)", []),
     ],
@@ -191,9 +177,3 @@ def test_a_kernel_in_an_image_is_used_once_it_has_been_verified(install, error, 
     monkeypatch.setenv("PVVAE_CACHE", str(kernels.mark_of(name)))  # no folder
     found = attention.first_verification(name)
     assert found.right is False and "PVVAE_CACHE" in found.advice
-
-
-def test_a_cudnn_that_pip_has_downgraded_is_restored(install, monkeypatch):
-    versions = iter([["nvidia-cudnn-cu12==9.20"], ["nvidia-cudnn-cu12==9.10"]])
-    monkeypatch.setattr(installer, "_cudnn", lambda: next(versions))
-    assert install(9) == (0, [FOUR[0], "install --no-deps nvidia-cudnn-cu12==9.20", FOUR[1]])
