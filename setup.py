@@ -28,6 +28,7 @@ setup(
     package_dir={"launchers.configs": "configs"},  # by itself the name is another project's
     package_data={
         "arch": ["aliases.toml"],
+        "pvvae.stored": ["*.json"],
         "pvvae.workflows.study.spec": ["*.json"],
         "launchers.configs": ["**/*.yaml", "**/*.csv", "shipped.txt"],
         "pvvae.pretrained": ["models/*", "models/*/*", "models/*/*/*"],

@@ -8,6 +8,7 @@ Begin with ``model.py``, which is the idea of the paper. The networks are in the
 - Data: ``data`` loads clips and stored latents, and ``toy`` draws synthetic videos.
 - Using a model: ``pretrained`` finds and loads it, ``autoencoder`` and ``diffusers`` run it, and
   ``latents.py`` reads its stored latents.
+- ``stored`` brings what earlier releases stored into today's form.
 - ``testing.py`` checks a user's network.
 - Single modules serve all of them, such as ``errors.py``, ``seeding.py``, ``files.py`` (atomic
   writes), ``formats.py`` (version stamps), ``addresses.py`` (URLs), ``accelerator.py`` (CUDA) and

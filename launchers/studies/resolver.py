@@ -22,6 +22,7 @@ from pvvae.errors import ConfigError, quoted
 from pvvae.run.declarations import declared_inputs, interface_of
 from pvvae.run.fingerprints import fingerprint
 from pvvae.run.interface import NETWORKS
+from pvvae.stored.hashes import without_added_defaults
 from pvvae.workflows.study.outcomes import Arm, arm_name
 from pvvae.workflows.study.spec.entries import (
     BASELINE,
@@ -33,7 +34,7 @@ from pvvae.workflows.study.spec.entries import (
     budget_of,
     references,
 )
-from pvvae.workflows.study.spec.expansion import ASSUMED, without_added_defaults
+from pvvae.workflows.study.spec.expansion import ASSUMED
 from pvvae.workflows.study.spec.study import Study
 from pvvae.workflows.study.spec.variations import (
     at_length,

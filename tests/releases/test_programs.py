@@ -1,7 +1,6 @@
 """Programs that follow the manual of 0.9.0 keep working: flags, config values, names and hooks."""
 
 import copy
-import importlib
 import json
 import lzma
 import tomllib
@@ -12,7 +11,6 @@ import pytest
 import torch
 
 from pvvae.autoencoder import Autoencoder
-from pvvae.workflows.study.spec.expansion import ORIGINAL_KEYS
 from tests.releases import surface
 from tests.releases.record import HERE, SNAPSHOT
 from tests.support.processes import ROOT
@@ -64,10 +62,3 @@ def test_a_model_of_the_box_is_saved_through_diffusers(tmp_path):
     assert json.loads((tmp_path / "config.json").read_text())["_format_version"] == 1
     saved, boxed = map(Autoencoder.from_pretrained, (tmp_path, "box:vit"))
     torch.testing.assert_close(saved.state_dict(), boxed.float().state_dict())
-
-
-def test_the_classes_that_study_hashes_name_have_not_moved():
-    """The keys that were added to a class that is not found would silently enter every hash."""
-    for path in json.loads(ORIGINAL_KEYS.read_text()):
-        module, _, name = path.rpartition(".")
-        assert getattr(importlib.import_module(module), name).__module__ == module

@@ -57,7 +57,7 @@ def _differences(task: Task, folders: Mapping[str, str]) -> list[str]:
         now = codec.apply_values(now, {RATE: choice.rate})
     now = migrate(task.folder, stored, now) if MIGRATED in read_provenance(task.folder) else now
     asked = {key: _asked(now[key], then.get(key), folders) for key in now}
-    return codec.differences(restricted(then, asked), asked)  # see expansion.ORIGINAL_KEYS
+    return codec.differences(restricted(then, asked), asked)  # see stored.hashes
 
 
 def _asked(now: Any, then: Any, folders: Mapping[str, str]) -> Any:

@@ -6,59 +6,25 @@ where runs are stored, and options that only affect how a result is computed, un
 them.
 """
 
-import dataclasses
 import functools
 import hashlib
-import inspect
 import json
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
 
-from pvvae.config.codec import defaults_of
 from pvvae.config.layers import Rules, applies
-from pvvae.config.reading import read_object
 from pvvae.errors import ConfigError
 from pvvae.run.folder import is_run
 from pvvae.run.inputs import changed_inputs
 from pvvae.run.resume import FREE_KEYS, FREE_WITHIN, bound
+from pvvae.stored.hashes import without_later_keys
 from pvvae.workflows.study.outcomes import Arm, arm_name, is_any_complete, plain_name
 from pvvae.workflows.study.spec import variations
 from pvvae.workflows.study.spec.entries import CONFIG, Sets, references, referred
 from pvvae.workflows.study.spec.study import Study, check_size
 from pvvae.workflows.study.spec.variations import Sweep
-
-ORIGINAL_KEYS = Path(__file__).with_name("original_keys.json")
-"""The keys that each config class had when it was first released; never extend an entry. Any other
-key enters an address only where it differs from its default, so new keys change no address."""
-
-
-@functools.cache
-def _original_keys() -> dict[str, list[str]]:
-    return {name: keys.split() for name, keys in read_object(ORIGINAL_KEYS).items()}
-
-
-def without_added_defaults(plain: Any, config: Any) -> Any:
-    """``plain``, the encoded ``config``, without added keys that are at their defaults."""
-    if isinstance(config, tuple):
-        return [without_added_defaults(*pair) for pair in zip(plain, config, strict=True)]
-    if isinstance(config, dict):
-        return {key: without_added_defaults(item, config.get(key)) for key, item in plain.items()}
-    if not dataclasses.is_dataclass(config):
-        return plain
-    added: set[str] = set()
-    for base in inspect.getmro(type(config)):  # a plugin's config may extend one of ours
-        original = _original_keys().get(f"{base.__module__}.{base.__name__}")
-        if original is not None:
-            added |= defaults_of(base).keys() - original
-    defaults = defaults_of(config)
-    return {
-        key: without_added_defaults(value, getattr(config, key, None))
-        for key, value in plain.items()
-        if key not in added or value != defaults.get(key)
-    }
-
 
 RUNS = "runs"
 """The subfolder of a study that holds its runs."""
@@ -71,35 +37,6 @@ LONGEST = 48
 UNNAMED_ROWS = (("drop", "batch"), ("ratio", "100%"), ("pad", "Learnable"))
 """The factors and labels of shipped rows that state a default. Their runs' folders have no label,
 since the rows of 0.8.0 set nothing, and users' scripts may name those folders."""
-_ENGINE_KEYS = tuple(
-    f"{engine}.{key}"
-    for engine in ("engine", "discriminator_engine")
-    for key in ("autotune", "tf32", "deterministic", "reduce_precision")
-)
-_LOOP_KEYS = ("loop.checkpoint_minutes", "loop.min_checkpoint_minutes", "loop.keep_older")
-LATER_KEYS: Mapping[str, Sequence[str]] = {
-    **dict.fromkeys(
-        ("image_pretrain", "predictive", "decoder_finetune"),
-        (
-            *(*_LOOP_KEYS, "objective.mean_over"),
-            *("data.fps", "data.more", "data.bucket_per", "data.resize"),
-            "backbone.patch_values",
-            *("objective.lpips_precision", *_ENGINE_KEYS),
-        ),
-    ),
-    "latte": (
-        *("init", "time_shift", "early.sampler.time_shift", "early.target"),
-        *("early.real_features", "early.random_start"),
-        *(*_LOOP_KEYS, "latents.fps"),
-        *_ENGINE_KEYS,
-    ),
-    "measure_training": _ENGINE_KEYS,
-    "extract_latents": ("workers", "fps", "max_unusable"),
-    "generate": ("sampler.time_shift", "tf32"),
-    **dict.fromkeys(("evaluate_reconstruction", "evaluate_generation", "show_clips"), ("workers",)),
-}
-"""By stage, keys that were added after studies were published, and whose null keeps the old
-behaviour. A null value is left out of the address, so runs made without the key still match."""
 
 Resolve = Callable[[str, Sets], Mapping[str, Any]]
 """A function from a stage and its overrides to its full config; ``$NAME`` stays unresolved."""
@@ -419,7 +356,9 @@ class _Expander:
                 raise ConfigError(f"row {arm_name(arm)!r}, stage {stage!r}: {error}") from None
             if self._study.stages[stage].seeded:
                 plain = {k: v for k, v in plain.items() if k != "seed"}
-            fixed = {k: v for k, v in _as_before(bound(plain)).items() if k not in FREE_KEYS}
+            fixed = {
+                k: v for k, v in without_later_keys(bound(plain)).items() if k not in FREE_KEYS
+            }
             fixed.pop(ASSUMED, None)
             plain = without_assumed(plain)
             # A free key that a factor sets is under study, so it must enter the address.
@@ -446,22 +385,6 @@ def _runs_there(study: Study) -> dict[str, Path]:
 
 def _by_digits(folder: Path) -> dict[str, Path]:
     return {path.name[-DIGITS:]: path for path in (folder / RUNS).glob("[!.]*/[!.]*")}
-
-
-def _as_before(plain: Mapping[str, Any]) -> dict[str, Any]:
-    """A stage's config without those of ``LATER_KEYS`` that are null."""
-    rest = dict(plain)
-    for key in LATER_KEYS.get(plain.get("stage", ""), ()):
-        rest = _without_null(rest, key.split("."))
-    return rest
-
-
-def _without_null(plain: Mapping[str, Any], path: Sequence[str]) -> dict[str, Any]:
-    """Copy a config, dropping the nested key ``path`` if its value is null."""
-    first, *rest = path
-    if rest and isinstance(plain.get(first), Mapping):
-        return {**plain, first: _without_null(plain[first], rest)}
-    return {k: v for k, v in plain.items() if k != first or rest or v is not None}
 
 
 def _is_free(key: str, value: Any) -> bool:
