@@ -70,7 +70,7 @@ NAME_STAGES = {
     "pvvae/run/resume.py": "runs of earlier releases",
     "pvvae/run/completeness.py": "runs of earlier releases",
     "pvvae/data/latents/clip_timing.py": "runs of earlier releases",
-    "pvvae/workflows/study/spec/expansion.py": "addresses of earlier releases",
+    "pvvae/stored/hashes.py": "addresses of earlier releases",
     "pvvae/workflows/plan/trials/real_steps.py": "benchmarks against earlier releases",
 }
 """The files below the stages that may know one by its name, and why."""
