@@ -36,7 +36,7 @@ def video(format: str, codec: str, options: dict[str, str]) -> bytes:
     with av.open(file, "w", format=format) as container:
         stream = container.add_stream(codec, rate=25, options=options)
         stream.codec_context.thread_count = 1  # equal bytes every time
-        stream.height, stream.width, stream.pix_fmt = HEIGHT, WIDTH, "yuv420p"
+        stream.cctx.height, stream.cctx.width, stream.cctx.pix_fmt = HEIGHT, WIDTH, "yuv420p"
         for i in range(FRAMES):
             frame = av.VideoFrame.from_ndarray(np.roll(picture, i, axis=1), format="rgb24")
             container.mux(stream.encode(frame))

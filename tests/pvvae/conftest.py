@@ -22,7 +22,7 @@ def make_video() -> MakeVideo:
         noise = np.random.default_rng(len(path.name)).integers(0, 255, (size[0], size[1], 3))
         with av.open(str(path), "w") as container:
             stream = container.add_stream(codec, rate=25)
-            stream.height, stream.width, stream.pix_fmt = *size, "yuv420p"
+            stream.cctx.height, stream.cctx.width, stream.cctx.pix_fmt = *size, "yuv420p"
             stream.codec_context.thread_count = 1  # or a file would follow the cores
             for i in range(frames):
                 picture = np.roll(noise, i, axis=1).astype(np.uint8)

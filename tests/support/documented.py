@@ -87,7 +87,7 @@ def _phone_videos(folder: Path) -> None:
     write_video(folder / "varying.mp4", moving_squares(18, 540, 720), fps=15, times=times)
     with av.open(str(folder / "upright.mov"), "w") as container:
         stream = container.add_stream("libx264", rate=30)
-        stream.height, stream.width, stream.pix_fmt = 540, 720, "yuv420p"
+        stream.cctx.height, stream.cctx.width, stream.cctx.pix_fmt = 540, 720, "yuv420p"
         one = 1 << 16  # in the 16.16 fixed point of a display matrix: a quarter turn
         stream.set_display_matrix((0, one, 0, -one, 0, 0, 0, 0, 1 << 30))
         for frame in moving_squares(20, 540, 720):

@@ -82,7 +82,7 @@ def _write_looped(source: Path, path: Path, frames: int) -> None:
     ]
     with av.open(str(path), "w") as container:
         stream = container.add_stream("libx264", rate=25, options={"preset": "ultrafast"})
-        stream.height, stream.width = HEIGHT, WIDTH
+        stream.cctx.height, stream.cctx.width = HEIGHT, WIDTH
         for place, picture in enumerate(islice(cycle(pictures + pictures[::-1]), frames)):
             picture.pts = place
             container.mux(stream.encode(picture))

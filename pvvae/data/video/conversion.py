@@ -340,8 +340,8 @@ def coded_frame(
     move all colours by half a pixel, so that codec's chroma is subsampled here if ``aligned``.
     """
     rgb = av.VideoFrame.from_ndarray(np.ascontiguousarray(pixels), format="rgb24")
-    if not aligned or stream.pix_fmt != "yuv420p" or stream.codec_context.name != "libx264":
-        return reformatter.reformat(rgb, format=stream.pix_fmt, interpolation=EXACT, threads=1)
+    if not aligned or stream.cctx.pix_fmt != "yuv420p" or stream.cctx.name != "libx264":
+        return reformatter.reformat(rgb, format=stream.cctx.pix_fmt, interpolation=EXACT, threads=1)
     full = reformatter.reformat(rgb, format="yuv444p", interpolation=EXACT, threads=1)
     luma, *chroma = (plane_values(plane, np.uint8)[:, : full.width] for plane in full.planes)
     planes = np.concatenate([luma, *map(_halved, chroma)], axis=None)

@@ -175,7 +175,7 @@ def opened(
             raise DamagedError(f"truncated, {lost} bytes are missing")
         with _container(source, options) as container:
             stream = _video_stream(container)
-            check_size(width=stream.width or 0, height=stream.height or 0)
+            check_size(width=stream.cctx.width or 0, height=stream.cctx.height or 0)
             _set_up(stream.codec_context, errors=STRICT)
             yield container, stream
     except (DamagedError, DisplayError, PermissionError) as error:

@@ -122,8 +122,8 @@ def _stream(container: Any, shape: tuple[int, ...], *, fps: float, aspect: Fract
         codec, options = "libvpx-vp9", {"b": "0"}  # without a bit rate, the quality is constant
     stream = container.add_stream(codec, rate=rate, options={"crf": str(CRF), **options})
     stream.codec_context.thread_count = 1
-    stream.height, stream.width = shape[:2]
-    stream.pix_fmt = "yuv444p" if shape[0] % 2 or shape[1] % 2 else "yuv420p"
+    stream.cctx.height, stream.cctx.width = shape[:2]
+    stream.cctx.pix_fmt = "yuv444p" if shape[0] % 2 or shape[1] % 2 else "yuv420p"
     tag_colours(stream)
     if aspect != 1:
         stream.codec_context.sample_aspect_ratio = aspect

@@ -69,7 +69,7 @@ def _told(source: Path | str | bytes | BinaryIO, name: str | None) -> Listing | 
     with opened(source, name, options=UNDECODED if is_mp4(source) else ANY) as (container, stream):
         told = told_frames(container, stream)
         fps = float(stream.average_rate or stream.guessed_rate or 0)
-        height, width = stream.height, stream.width
+        height, width = stream.cctx.height, stream.cctx.width
         is_listed = lists_frames(container, stream)
         # FFmpeg leaves the size of MPEG-4's own codec to the decoder.
         is_plain = is_listed and height > 0 and is_square(sample_aspect(stream))

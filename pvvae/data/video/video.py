@@ -88,7 +88,7 @@ def probe(source: Path | str | bytes, *, name: str | None = None) -> VideoInfo:
         if known is not None and has_leading(container, stream):
             known = None
         fps = float(stream.average_rate or stream.guessed_rate or 0)
-        return VideoInfo(frames=known, fps=fps, height=stream.height, width=stream.width)
+        return VideoInfo(frames=known, fps=fps, height=stream.cctx.height, width=stream.cctx.width)
 
 
 def iterate_video(
@@ -156,7 +156,7 @@ def iterate_wanted(
 
 def _declared_size(container: Any, stream: Any) -> tuple[int, int] | None:
     """The first frame's size where the header gives it reliably. Decoding overwrites it."""
-    return (stream.height, stream.width) if counts_frames(container) else None
+    return (stream.cctx.height, stream.cctx.width) if counts_frames(container) else None
 
 
 def _first_size(source: Path | str | bytes, name: str | None) -> tuple[int, int] | None:

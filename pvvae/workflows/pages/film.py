@@ -69,7 +69,7 @@ def video_uri(frames: Frames) -> str:
         options = {"preset": PRESET, "crf": str(CRF), "x264-params": REPEATABLE}
         stream: Any = container.add_stream("libx264", rate=FPS, options=options)
         stream.codec_context.thread_count = 1
-        stream.height, stream.width, stream.pix_fmt = *frames.shape[1:3], "yuv420p"
+        stream.cctx.height, stream.cctx.width, stream.cctx.pix_fmt = *frames.shape[1:3], "yuv420p"
         tag_colours(stream)
         reformatter = VideoReformatter()
         for frame in frames:

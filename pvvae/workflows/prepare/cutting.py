@@ -70,8 +70,8 @@ class ShotFile:
         """Append a frame (H, W, 3)."""
         if not self.frames:
             self.height, self.width = (side // 2 * 2 for side in frame.shape[:2])
-            self._stream.height, self._stream.width = self.height, self.width
-            self._stream.pix_fmt = "yuv420p"
+            self._stream.cctx.height, self._stream.cctx.width = self.height, self.width
+            self._stream.cctx.pix_fmt = "yuv420p"
         pixels = frame[: self.height, : self.width]
         coded = coded_frame(pixels, self._stream, self._reformatter, aligned=self._aligned)
         self._container.mux(self._stream.encode(coded))

@@ -66,7 +66,7 @@ def encode_videos(folder: Path, *, frames: int, videos: int, side: int = SIDE) -
         picture = coarse.repeat(side // 16, 0).repeat(side // 16, 1)
         with av.open(str(folder / f"{number}.mp4"), "w") as container:
             stream = container.add_stream("libx264", rate=30, options=options)
-            stream.height = stream.width = side
+            stream.cctx.height = stream.cctx.width = side
             for i in range(frames):
                 frame = av.VideoFrame.from_ndarray(np.roll(picture, i, axis=1), format="rgb24")
                 container.mux(stream.encode(frame))

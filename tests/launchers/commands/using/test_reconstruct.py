@@ -79,7 +79,7 @@ def test_times_that_cannot_be_kept_are_a_line(
     source, out = tmp_path / "in.avi", tmp_path / "out.mp4"
     with av.open(str(source), "w") as container:
         stream = container.add_stream("libx264", rate=FPS, options={"bf": "2"})
-        stream.height, stream.width, stream.pix_fmt = 32, 48, "yuv420p"
+        stream.cctx.height, stream.cctx.width, stream.cctx.pix_fmt = 32, 48, "yuv420p"
         for frame in moving_squares(17, 32, 48):
             container.mux(stream.encode(av.VideoFrame.from_ndarray(frame, format="rgb24")))
         container.mux(stream.encode(None))
@@ -99,7 +99,7 @@ def test_pixels_keep_their_shape(
     source, out = tmp_path / "in.mp4", tmp_path / "out.mp4"
     with av.open(str(source), "w") as container:
         stream = container.add_stream("libx264", rate=FPS)
-        stream.height, stream.width, stream.pix_fmt = 32, 48, "yuv420p"
+        stream.cctx.height, stream.cctx.width, stream.cctx.pix_fmt = 32, 48, "yuv420p"
         stream.codec_context.sample_aspect_ratio = Fraction(128, 117)
         stream.set_display_matrix(matrix)
         for frame in moving_squares(17, 32, 48):
@@ -118,7 +118,7 @@ def test_a_mirrored_video_is_predicted_as_it_is_seen(tmp_path: Path, vae_run: Pa
     source, out = tmp_path / "in.mp4", tmp_path / "out.mp4"
     with av.open(str(source), "w") as container:
         stream = container.add_stream("libx264", rate=FPS, options={"crf": "1"})
-        stream.height, stream.width, stream.pix_fmt = 32, 48, "yuv420p"
+        stream.cctx.height, stream.cctx.width, stream.cctx.pix_fmt = 32, 48, "yuv420p"
         stream.set_display_matrix((-(1 << 16), 0, 0, 0, 1 << 16, 0, 0, 0, 1 << 30))
         for _ in range(17):
             frame = av.VideoFrame.from_ndarray(four_corners(32, 48), format="rgb24")

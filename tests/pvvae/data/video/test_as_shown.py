@@ -18,14 +18,16 @@ def encoded(pictures, layout, codec, container="matroska", order="prog", **setti
     file = io.BytesIO()
     with av.open(file, "w", format=container) as output:
         stream = output.add_stream(codec, rate=1)
-        stream.height, stream.width = pictures[0].shape[:2]
+        stream.cctx.height, stream.cctx.width = pictures[0].shape[:2]
         for name, value in settings.items():
             setattr(stream.codec_context, name, value)
         for time, picture in enumerate(pictures):
             frame = av.VideoFrame.from_ndarray(picture, format=layout)
             frame.pts = time
             if order != "prog":
-                frame = next(filtered([frame.reformat(format=stream.pix_fmt)], "setfield", order))
+                frame = next(
+                    filtered([frame.reformat(format=stream.cctx.pix_fmt)], "setfield", order)
+                )
             output.mux(stream.encode(frame))
         output.mux(stream.encode(None))
     return file.getvalue()

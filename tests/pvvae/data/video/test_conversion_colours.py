@@ -27,7 +27,7 @@ def decoded(kind: str, *, height: int = HEIGHT, width: int = WIDTH) -> Any:
     noise = np.random.default_rng(0).integers(0, 256, (height, width, 3), np.uint8)
     with av.open(file, "w", format="mp4") as container:
         stream = container.add_stream("libx264", rate=25, options={"crf": "1"})
-        stream.height, stream.width, stream.pix_fmt = height, width, kind
+        stream.cctx.height, stream.cctx.width, stream.cctx.pix_fmt = height, width, kind
         container.mux(stream.encode(av.VideoFrame.from_ndarray(noise, format="rgb24")))
         container.mux(stream.encode(None))
     file.seek(0)

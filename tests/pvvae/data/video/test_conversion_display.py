@@ -114,7 +114,7 @@ def write(
     """One frame, stored as it is, with a matrix and a shape of pixels beside it."""
     with av.open(str(path), "w") as container:
         stream = container.add_stream("libx264", rate=25, options={"crf": "1"})
-        stream.height, stream.width, stream.pix_fmt = *frame.shape[:2], "yuv420p"
+        stream.cctx.height, stream.cctx.width, stream.cctx.pix_fmt = *frame.shape[:2], "yuv420p"
         stream.set_display_matrix(matrix)
         if aspect:
             stream.codec_context.sample_aspect_ratio = aspect

@@ -24,7 +24,7 @@ def greys(*, frames: int, codec: str = "libx264", format: str = "mp4", **options
     file = io.BytesIO()
     with av.open(file, "w", format=format) as container:
         stream = container.add_stream(codec, rate=10, options=options)
-        stream.height, stream.width, stream.pix_fmt = 64, 64, "yuv420p"
+        stream.cctx.height, stream.cctx.width, stream.cctx.pix_fmt = 64, 64, "yuv420p"
         for i in range(frames):
             picture = np.full((64, 64, 3), 10 * i, np.uint8)
             container.mux(stream.encode(av.VideoFrame.from_ndarray(picture, format="rgb24")))
@@ -99,7 +99,7 @@ def test_a_cover_is_no_video(tmp_path):
     path = tmp_path / "a.mp4"
     with av.open(str(path), "w") as container:
         cover = container.add_stream("mjpeg", rate=1)
-        cover.height, cover.width, cover.pix_fmt = 64, 64, "yuvj420p"
+        cover.cctx.height, cover.cctx.width, cover.cctx.pix_fmt = 64, 64, "yuvj420p"
         cover.disposition = av.stream.Disposition.attached_pic
         container.mux(cover.encode(av.VideoFrame(64, 64, "yuvj420p")))
         container.mux(cover.encode(None))

@@ -34,7 +34,7 @@ def foreign(*size, container="mp4", turned=False, **tags):
     file = io.BytesIO()
     with av.open(file, "w", format=container) as out:
         stream = out.add_stream("libx264", rate=25, options={"g": "8", "bf": "2"})
-        stream.height, stream.width = frames(*size)[0].shape[:2]
+        stream.cctx.height, stream.cctx.width = frames(*size)[0].shape[:2]
         for name, value in tags.items():
             setattr(stream.codec_context, name, value)
         if turned:

@@ -30,7 +30,7 @@ def video(request: pytest.FixtureRequest, tmp_path: Path) -> bytes:
     noise = np.random.default_rng(0).integers(0, 255, (8, 8, 3), np.uint8).repeat(6, 0).repeat(8, 1)
     with av.open(str(tmp_path / request.param), "w") as container:
         stream = container.add_stream(codec, rate=25, options=options)
-        stream.height, stream.width, stream.pix_fmt = 48, 64, "yuv420p"
+        stream.cctx.height, stream.cctx.width, stream.cctx.pix_fmt = 48, 64, "yuv420p"
         stream.codec_context.thread_count = 3  # MPEG-4's packet sizes would follow the cores
         for i in range(FRAMES):
             picture = av.VideoFrame.from_ndarray(np.roll(noise, 2 * i, axis=1), format="rgb24")
@@ -134,7 +134,7 @@ def packed(*, groups: int) -> bytes:
     file = io.BytesIO()
     with av.open(file, "w", format="avi") as container:
         stream = container.add_stream("mpeg4", rate=25, options={"g": "9", "bf": "2", "qmax": "2"})
-        stream.height, stream.width, stream.pix_fmt = 64, 64, "yuv420p"
+        stream.cctx.height, stream.cctx.width, stream.cctx.pix_fmt = 64, 64, "yuv420p"
         greys = (np.full((64, 64, 3), 7 * i, np.uint8) for i in range(1 + 3 * groups))
         frames = [av.VideoFrame.from_ndarray(grey, format="rgb24") for grey in greys]
         coded = [packet for frame in (*frames, None) for packet in stream.encode(frame)]

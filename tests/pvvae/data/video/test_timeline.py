@@ -31,7 +31,7 @@ def test_a_constant_rate_is_one_though_its_times_are_rounded(suffix, tmp_path):
     path = tmp_path / f"a.{suffix}"
     with av.open(str(path), "w") as container:
         stream = container.add_stream("libx264", rate=rate)
-        stream.height, stream.width, stream.pix_fmt = 32, 48, "yuv420p"
+        stream.cctx.height, stream.cctx.width, stream.cctx.pix_fmt = 32, 48, "yuv420p"
         for frame in frames(31):
             container.mux(stream.encode(av.VideoFrame.from_ndarray(frame, format="rgb24")))
         container.mux(stream.encode(None))
@@ -50,7 +50,7 @@ def test_a_video_without_times_says_so(tmp_path):
     path = tmp_path / "a.avi"  # which has no place for them, and H.264 with frames out of order
     with av.open(str(path), "w") as container:
         stream = container.add_stream("libx264", rate=25, options={"bf": "2"})
-        stream.height, stream.width, stream.pix_fmt = 32, 48, "yuv420p"
+        stream.cctx.height, stream.cctx.width, stream.cctx.pix_fmt = 32, 48, "yuv420p"
         for frame in frames(9):
             container.mux(stream.encode(av.VideoFrame.from_ndarray(frame, format="rgb24")))
         container.mux(stream.encode(None))

@@ -56,8 +56,8 @@ def written(
     form = {"movflags": "frag_keyframe+empty_moov"} if path.name == "parts.mp4" else {}
     with av.open(str(path), "w", options=form) as container:
         stream = container.add_stream(codec, rate=Fraction(30000, 1001), options=options)
-        stream.height, stream.width = 48, 64
-        stream.pix_fmt = "yuvj420p" if codec == "mjpeg" else "yuv420p"
+        stream.cctx.height, stream.cctx.width = 48, 64
+        stream.cctx.pix_fmt = "yuvj420p" if codec == "mjpeg" else "yuv420p"
         stream.codec_context.sample_aspect_ratio = aspect
         if matrix:
             stream.set_display_matrix(matrix)

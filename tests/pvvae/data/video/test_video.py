@@ -155,7 +155,7 @@ def _write_planes(path: Path, height: int, width: int, levels: tuple[int, int, i
     """One frame of one colour, without loss."""
     with av.open(str(path), "w") as container:
         stream = container.add_stream("ffv1", rate=1)
-        stream.height, stream.width, stream.pix_fmt = height, width, "yuv420p"
+        stream.cctx.height, stream.cctx.width, stream.cctx.pix_fmt = height, width, "yuv420p"
         frame = av.VideoFrame(width, height, "yuv420p")
         for plane, level in zip(frame.planes, levels, strict=True):
             plane.update(bytes([level]) * plane.buffer_size)
