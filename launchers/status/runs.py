@@ -29,7 +29,10 @@ ReadConfig = Callable[[Path], dict[str, Any]]
 KEYS = re.compile(r"^(stage|steps): (\w+)$", re.MULTILINE)
 SHOWN = {
     "train": ("mse", "lpips", "gan", "flow"),
-    "held_out": ("psnr", "lpips", "prediction_mse", "predicted_motion_explained", "flow"),
+    "held_out": (
+        *("psnr", "lpips", "prediction_mse"),
+        *("predicted_displacement_explained", "predicted_motion_explained", "flow"),
+    ),
 }
 """The metrics to show for each kind of log line. Other kinds show their first few."""
 ROOM = 4  # ours: values of one kind in a line

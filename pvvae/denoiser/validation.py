@@ -34,6 +34,7 @@ from pvvae.metrics.intervals import jackknife_interval
 from pvvae.metrics.motion import flow_errors, future_flow, motion_features
 from pvvae.metrics.plugin_scorer import REAL, PluginScorer
 from pvvae.metrics.plugins.interface import Metrics, check_metrics
+from pvvae.metrics.tracks import TrueTracks, track_errors, true_tracks
 from pvvae.pretrained.text_encoder import TextEncoder
 from pvvae.pretrained.vae_source import open_vae
 from pvvae.run.progress import say
@@ -202,6 +203,8 @@ class _RealBlock:
     classes: tuple[str, ...] = ()
     """The clips' class names; "" for a clip without a class."""
     captions: tuple[str, ...] = ()
+    tracks: Sequence[TrueTracks] = ()
+    """Where the moving points of each clip go after the conditioning frames."""
 
 
 class SampleFVD:
@@ -250,6 +253,7 @@ class SampleFVD:
         say_left_out([why for block in blocks for why in block.problems], of=config.num)
         self._given = [block.given for block in blocks]
         self._flows = [block.flow for block in blocks]
+        self._tracks = [block.tracks for block in blocks]
         self._captions = [block.captions for block in blocks]
         self._classes = [block.classes for block in blocks]
         self._real = _Measured.joined([block.real for block in blocks])
@@ -272,9 +276,9 @@ class SampleFVD:
     ) -> dict[str, float]:
         """Generate samples, and return their ``fvd`` and ``fvd_floor``; a collective call.
 
-        With ``target`` also ``fvd_low`` and ``fvd_high``, and with ``known`` ``motion_explained``.
-        ``motion`` adds ``motion_distance`` and its floor. Bouncing balls get their exact scores,
-        beside ``real_...`` and ``reconstruction_...``.
+        With ``target`` also ``fvd_low`` and ``fvd_high``, and with ``known`` ``motion_explained``
+        and ``displacement_explained``. ``motion`` adds ``motion_distance`` and its floor. Bouncing
+        balls get their exact scores, beside ``real_...`` and ``reconstruction_...``.
 
         Args:
             denoiser: returns the velocity.
@@ -302,8 +306,9 @@ class SampleFVD:
                 f"{values['path_error']:.2f} pixels, their roundness is {values['roundness']:.2f}, "
                 f"and {values['good_clips']:.0%} of them are good"
             )
-        error, length = torch.cat([errors for _, _, errors in made]).sum(dim=0).tolist()
-        return values | ({"motion_explained": 1 - error / length} if length else {})
+        sums = torch.cat([errors for _, _, errors in made]).sum(dim=0).tolist()
+        shares = zip(("motion_explained", "displacement_explained"), sums, strict=True)
+        return values | {name: 1 - error / length for name, (error, length) in shares if length}
 
     def _interval(self, fvd: float, generated: Tensor) -> dict[str, float]:
         """The ends of FVD's 95% interval over clips, for :func:`steps_to_fvd`."""
@@ -363,18 +368,20 @@ class SampleFVD:
             flow,
             classes,
             captions,
+            true_tracks(real, seen=self._seen) if self._seen else (),
         )
 
     @torch.no_grad()
     def _sample(
         self, denoiser: Callable[..., Tensor], classes: int, block: int, encoder: TextEncoder | None
     ) -> tuple[Tensor, _Measured, Tensor]:
-        """Sample a block; return uint8 clips to show (M, T, H, W, C), features and flow errors.
+        """Sample a block; return uint8 clips to show (M, T, H, W, C), features and errors.
 
+        The errors (M, 2, 2) are those of flow and of tracks, each beside its true length.
         Every process gets the result, and all 2,048 clips of 17 x 256 x 256 would be 7 GB in each.
         """
         indices, given = self._indices(block), self._given[block]
-        errors = torch.empty(0, 2, dtype=torch.float64)
+        errors = torch.empty(0, 2, 2, dtype=torch.float64)
         if self._seen:
             if given is None:  # none of its clips can be read
                 return torch.empty(0), _Measured(), errors
@@ -406,7 +413,10 @@ class SampleFVD:
         left = max(0, self._config.shown - block * self._config.batch)
         shown = torch.from_numpy(clips[:left].copy())  # a view would be sent with its whole storage
         if (truth := self._flows[block]) is not None:
-            errors = flow_errors(future_flow(torch.from_numpy(clips[:, self._seen :])), truth)
+            by_flow = flow_errors(future_flow(torch.from_numpy(clips[:, self._seen :])), truth)
+            tracks = self._tracks[block]
+            by_tracks = track_errors(clips, tracks) if tracks else torch.zeros_like(by_flow)
+            errors = torch.stack([by_flow, by_tracks], dim=1)
         return shown, self._measured(clips, z, block), errors
 
     def _labels(self, indices: range, block: int) -> list[int]:

@@ -11,8 +11,8 @@ from pvvae.metrics.still_samples import stillness
 from pvvae.run.folder import is_in_overfitting_test, read_metrics
 
 LEAST_MOTION = 0.15
-"""Motion explained below which a VAE hardly predicts motion. Ours: one that halved its prediction
-error by blurring had 0.11."""
+"""The motion or displacement explained below which a VAE hardly predicts motion. Ours: one that
+halved its prediction error by blurring explained 0.11 of the motion."""
 
 
 def verdict(lines: Sequence[Mapping[str, Any]]) -> str:
@@ -61,7 +61,7 @@ HEADLINES = {
         "position_error",
     ),
     "generation": ("path_error", "roundness", "good_clips", "fvd", "kvd", "is_c3d_ucf101"),
-    "continuation": ("motion_explained", "fvd", "frozen_fvd"),
+    "continuation": ("displacement_explained", "motion_explained", "fvd", "frozen_fvd"),
     "effect": ("psnr_lost", "moving_error_ratio", "linear_share"),
     "scenes": ("psnr", "moving_predicted_mse"),
     "shape_futures": ("moving_predicted_mse",),

@@ -158,6 +158,15 @@ SCORES: Mapping[str, ScoreEntry] = {
         form=".2f",
         parts=("prediction",),
     ),
+    "displacement_explained": ScoreEntry(
+        label="displacement explained", better="higher", form=".2f"
+    ),
+    "predicted_displacement_explained": ScoreEntry(
+        label="Displacement explained by the VAE's prediction",
+        better="higher",
+        form=".2f",
+        parts=("prediction",),
+    ),
     "steadiness": ScoreEntry(
         label="Steadiness",
         in_study="steadiness",
@@ -238,6 +247,7 @@ HELD_OUT: Mapping[str, ScoreEntry] = {
         label="Prediction error over that of repeating", better="lower", form=".3f"
     ),
     "predicted_motion_explained": SCORES["predicted_motion_explained"],
+    "predicted_displacement_explained": SCORES["predicted_displacement_explained"],
     "position_error": SCORES["position_error"],
     **{name: ARTEFACTS[name] for name in ("flicker", "psnr_flicker", "first_frame_shift")},
     "cell_pattern": replace(_LEVELS, label="Pattern of the latent cells"),

@@ -21,6 +21,7 @@ from pvvae.metrics.latent_statistics import (
     rank_of_scatters,
 )
 from pvvae.metrics.motion import FLOW_END, future_flow_errors
+from pvvae.metrics.tracks import track_errors, true_tracks
 from pvvae.model import PredictiveVAE
 from pvvae.run.folder import is_in_overfitting_test, read_metrics
 
@@ -98,21 +99,25 @@ class HeldOutLatents:
 EXPLAINED, FROZEN = "predicted_motion_explained", "frozen_motion_explained"
 FLOW_ERROR, FLOW_LENGTH = "flow_error", "flow_length"
 """A clip's sums over its moving pixels: the prediction's endpoint error, and the true motion."""
+TRACKED, FROZEN_TRACKED = "predicted_displacement_explained", "frozen_displacement_explained"
+TRACK_ERROR, TRACK_LENGTH = "track_error", "track_length"
+"""A clip's means over its tracked points: the error of position, and the true displacement."""
 POSITION, FROZEN_POSITION = "position_error", "frozen_position_error"
 
 
 def motion_sums(predicted: Tensor, x: Tensor, *, seen: int) -> dict[str, float]:
-    """A clip's flow error and flow length; empty if too few frames follow the ``seen`` ones.
+    """A clip's errors and lengths of flow and tracks, if enough frames follow the ``seen`` ones.
 
     ``predicted`` and ``x`` are (1, 3, T, H, W).
     """
-    futures = (clip[:, :, seen:].nan_to_num(nan=0.0) for clip in (predicted, x))
-    errors = future_flow_errors(*(torch.from_numpy(to_uint8(future)) for future in futures))
-    return (
-        {}
-        if errors is None
-        else dict(zip((FLOW_ERROR, FLOW_LENGTH), errors[0].tolist(), strict=True))
-    )
+    made, real = (to_uint8(clip.nan_to_num(nan=0.0)) for clip in (predicted, x))
+    sums: dict[str, float] = {}
+    errors = future_flow_errors(*(torch.from_numpy(clip[:, seen:]) for clip in (made, real)))
+    if errors is not None:
+        sums[FLOW_ERROR], sums[FLOW_LENGTH] = errors[0].tolist()
+    if truth := true_tracks(real, seen=seen):
+        sums[TRACK_ERROR], sums[TRACK_LENGTH] = track_errors(made, truth)[0].tolist()
+    return sums
 
 
 def position_errors(vae: PredictiveVAE, x: Tensor, *, seed: int, number: int) -> dict[str, float]:
@@ -137,12 +142,16 @@ def position_errors(vae: PredictiveVAE, x: Tensor, *, seed: int, number: int) ->
 
 
 def with_motion_explained(means: Mapping[str, float]) -> dict[str, float]:
-    """Replace the flow error and length by the share of motion explained, if anything moves."""
-    rest = {name: value for name, value in means.items() if name not in (FLOW_ERROR, FLOW_LENGTH)}
-    if not means.get(FLOW_LENGTH):
-        return rest
-    # A frozen frame has no flow, so its error is the true length, and its score is 0.
-    return rest | {EXPLAINED: 1 - means[FLOW_ERROR] / means[FLOW_LENGTH], FROZEN: 0.0}
+    """Replace the errors and lengths by the shares that are explained, if anything moves."""
+    found = dict(means)
+    for sums, score, frozen in (
+        ((TRACK_ERROR, TRACK_LENGTH), TRACKED, FROZEN_TRACKED),
+        ((FLOW_ERROR, FLOW_LENGTH), EXPLAINED, FROZEN),
+    ):
+        error, length = (found.pop(name, 0.0) for name in sums)
+        if length:  # a frozen frame's error is the true length, so its score is 0
+            found |= {score: 1 - error / length, frozen: 0.0}
+    return found
 
 
 def motion_line(values: Mapping[str, float], *, run: Path, step: int, withheld: int) -> str | None:
@@ -157,13 +166,14 @@ def motion_line(values: Mapping[str, float], *, run: Path, step: int, withheld: 
             f"validation at step {step:,}: PSNR {values['psnr']:.1f} dB, and the predicted ball "
             f"errs by {values[POSITION]:.2f} pixels (frozen frame: {values[FROZEN_POSITION]:.2f})"
         )
-    if EXPLAINED in values:
+    if name := next((one for one in (TRACKED, EXPLAINED) if one in values), None):
+        what = "the moving points' displacement" if name == TRACKED else "the motion"
         lines = read_metrics(run, "held_out") if step else []
-        start = [line[EXPLAINED] for line in lines if line["step"] == 0 and EXPLAINED in line]
+        start = [line[name] for line in lines if line["step"] == 0 and name in line]
         beside = f"step 0: {start[0]:z.2f}, " if start else ""
         return (
             f"validation at step {step:,}: PSNR {values['psnr']:.1f} dB, and the prediction "
-            f"explains {values[EXPLAINED]:z.2f} of the motion ({beside}frozen frame: 0)"
+            f"explains {values[name]:z.2f} of {what} ({beside}frozen frame: 0)"
         )
     if step:
         return None

@@ -133,9 +133,9 @@ class HeldOut:
             and the baseline's ``pca_psnr``. Videos add ``prediction_mse`` (of the withheld half,
             with pixels in [0, 1]), ``repeated_mse`` (the same for repeating the last observed
             frame) and their quotient ``prediction_ratio``. If enough frames are withheld and
-            anything moves in them, there is also ``predicted_motion_explained``, beside
-            ``frozen_motion_explained``. Bouncing balls add ``position_error`` and
-            ``frozen_position_error``.
+            anything moves in them, there are also ``predicted_displacement_explained`` and
+            ``predicted_motion_explained``, each beside its ``frozen_...``. Bouncing balls add
+            ``position_error`` and ``frozen_position_error``.
         """
         if self.clips is None:
             return {}, None

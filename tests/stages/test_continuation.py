@@ -52,6 +52,7 @@ def test_the_frozen_frame_is_scored_on_the_frames_after_the_given_ones(measure, 
     expected = np.square(pixels[:, 5:] - pixels[:, 4:5]).mean()
     assert found["frozen_future_mse"] == pytest.approx(expected, rel=1e-4)
     assert found["moving_error_ratio"] > 0
+    assert found["frozen_displacement_explained"] == pytest.approx(0, abs=1e-3)
     assert len({found[f"{kind}fvd"] for kind in ("", "untrained_", "reconstruction_")}) == 3
 
 
@@ -130,6 +131,7 @@ def test_training_draws_a_curve_of_continuations(runs):
     assert [line["step"] for line in lines] == [0, 2]
     assert lines[0]["fvd"] != lines[1]["fvd"]
     assert lines[0]["motion_explained"] != lines[1]["motion_explained"]
+    assert all(line["displacement_explained"] < 0.3 for line in lines)
 
 
 def test_the_untrained_tube_has_its_fitted_start_and_keeps_the_picture(measure, shards):

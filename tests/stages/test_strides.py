@@ -36,8 +36,9 @@ def test_every_stride_takes_a_step_and_is_validated(stride, shards, tmp_path, gr
     (step,), (before, after) = read_metrics(run, "train"), read_metrics(run, "held_out")
     assert 0 < step["gradient_norm"] < math.inf and after["mse"] != before["mse"]
     assert read_baseline(run).backbone.stride == stride
-    start, end = (line["predicted_motion_explained"] for line in (before, after))
-    said = f"explains {end:z.2f} of the motion (step 0: {start:z.2f}, frozen frame: 0)"
+    start, end = (line["predicted_displacement_explained"] for line in (before, after))
+    said = f"{end:z.2f} of the moving points' displacement (step 0: {start:z.2f}, frozen frame: 0)"
+    assert "predicted_motion_explained" in after and "track_error" not in after
     assert said in capsys.readouterr().err and "flow_error" not in after
 
 

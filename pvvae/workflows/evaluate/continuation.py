@@ -23,6 +23,7 @@ from pvvae.metrics.per_frame import to_unit
 from pvvae.metrics.pixel_errors import frame_psnr, prediction_error
 from pvvae.metrics.plugin_scorer import REAL, PluginScorer
 from pvvae.metrics.results import Value
+from pvvae.metrics.tracks import track_errors, true_tracks
 from pvvae.model import PredictiveVAE
 from pvvae.run.items import ItemRow
 from pvvae.workflows.evaluate.futures import moving_errors, predicted_flow_errors, predicted_motion
@@ -98,13 +99,15 @@ class Scorer:
         real = to_unit(clips["real"])
         columns = {"psnr": frame_psnr(to_unit(clips["reconstruction"]), real).mean(1)}
         columns["step_zero"] = torch.ones(len(real))  # marks rows that follow STEP_ZERO
-        flows = {}
+        flows, tracks = {}, true_tracks(to_uint8(clips["real"]), seen=self._seen)
         for kind in ("real", *PREFIXES):
             future = torch.from_numpy(to_uint8(clips[kind][:, :, self._seen :]))
             found = self._features(future, kind)
             found["error"] = prediction_error(to_unit(clips[kind]), real, self._seen)
             flows[kind] = future_flow(future)
             found["flow_errors"] = flow_errors(flows[kind], flows["real"])
+            if tracks and kind != "real":
+                found["track_errors"] = track_errors(to_uint8(clips[kind]), tracks)
             columns |= {f"{kind}/{name}": values for name, values in found.items()}
         if "prediction" in clips:
             pairs = zip(to_unit(clips["prediction"]), real, strict=True)
@@ -148,6 +151,8 @@ class Scorer:
                 "future_mse": _mean(made["error"], seed),
                 "motion_explained": motion_explained(made["flow_errors"], seed=seed),
             }
+            if "track_errors" in made:
+                found["displacement_explained"] = motion_explained(made["track_errors"], seed=seed)
             if kind in JUDGED:
                 found |= self._judges.distances([real, made], paired=True, seed=seed)
             metrics |= {prefix + name: value for name, value in found.items()}
@@ -163,7 +168,8 @@ def is_complete(row: ItemRow) -> bool:
 
 
 def _of_kind(rows: Sequence[ItemRow], kind: str) -> dict[str, Tensor]:
-    names = [name for name in rows[0] if name.startswith(f"{kind}/")]
+    """The measurements of one kind that all rows have; an earlier release's may have fewer."""
+    names = [n for n in rows[0] if n.startswith(f"{kind}/") and all(n in row for row in rows)]
     return {name.partition("/")[2]: torch.cat([row[name] for row in rows]) for name in names}
 
 

@@ -23,6 +23,7 @@ from pvvae.metrics.intervals import ConfidenceInterval, jackknife_interval
 from pvvae.metrics.motion import future_flow_errors, motion_explained
 from pvvae.metrics.pixel_errors import marked_errors, marked_share
 from pvvae.metrics.results import Value
+from pvvae.metrics.tracks import track_errors, true_tracks
 from pvvae.model import PredictiveVAE
 from pvvae.run.items import ItemRow
 
@@ -162,30 +163,39 @@ def against(
 
 # --- Explained motion
 
-FLOW_ERRORS_KEY = "predicted_flow_errors"
+FLOW_ERRORS_KEY, TRACK_ERRORS_KEY = "predicted_flow_errors", "predicted_track_errors"
 
 
 def predicted_flow_errors(
     predicted: Tensor, x: Tensor, *, seen: int, prefix: str = ""
 ) -> dict[str, Tensor]:
-    """Flow errors of predictions (B, 3, T, H, W); empty if too few frames follow ``seen``."""
-    futures = (torch.from_numpy(to_uint8(clip[:, :, seen:])) for clip in (predicted, x))
-    errors = future_flow_errors(*futures)
-    return {} if errors is None else {prefix + FLOW_ERRORS_KEY: errors}
+    """Errors of flow and tracks in predictions (B, 3, T, H, W), if enough frames are withheld."""
+    made, real = to_uint8(predicted), to_uint8(x)
+    errors = future_flow_errors(*(torch.from_numpy(clip[:, seen:]) for clip in (made, real)))
+    found = {} if errors is None else {prefix + FLOW_ERRORS_KEY: errors}
+    if truth := true_tracks(real, seen=seen):
+        found[prefix + TRACK_ERRORS_KEY] = track_errors(made, truth)
+    return found
 
 
 def predicted_motion(rows: Sequence[ItemRow], *, seed: int, prefix: str = "") -> dict[str, Value]:
-    """The motion that predictions explain, flagged if near zero; empty if any row lacks it.
+    """The displacement and the motion that predictions explain, flagged if near zero.
 
-    ``prefix`` names a control, which gets no warning.
+    A score is left out if any row lacks it. ``prefix`` names a control, which gets no warning.
     """
-    if not all(prefix + FLOW_ERRORS_KEY in row for row in rows):
-        return {}
-    found = motion_explained(
-        torch.cat([row[prefix + FLOW_ERRORS_KEY].cpu() for row in rows]), seed=seed
-    )
-    if "position_error" in rows[0]:
-        found = replace(found, note="optical flow misses the motion of balls: see position_error")
-    elif not prefix and found.value is not None and found.value < LEAST_MOTION:
-        found = replace(found, note="the VAE hardly predicts motion, whatever its error")
-    return {f"{prefix}predicted_motion_explained": found}
+    found: dict[str, Value] = {}
+    why = "the VAE hardly predicts motion, whatever its error"
+    for name, key in (("displacement", TRACK_ERRORS_KEY), ("motion", FLOW_ERRORS_KEY)):
+        if not all(prefix + key in row for row in rows):
+            continue
+        score = motion_explained(torch.cat([row[prefix + key].cpu() for row in rows]), seed=seed)
+        if name == "motion" and "position_error" in rows[0]:
+            note = "optical flow misses the motion of balls: see position_error"
+            score = replace(score, note=note)
+        elif not prefix and score.value is not None:
+            if score.value < LEAST_MOTION:
+                score = replace(score, note=why)
+            else:
+                why = "optical flow misses small objects: see predicted_displacement_explained"
+        found[f"{prefix}predicted_{name}_explained"] = score
+    return found

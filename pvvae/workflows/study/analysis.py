@@ -325,7 +325,8 @@ def weak_row_warnings(analysis: Analysis) -> list[str]:
 
 
 def _without_motion(analysis: Analysis, names: Mapping[str, str]) -> list[str]:
-    if (name := names.get("predicted_motion_explained")) is None:
+    name = names.get("predicted_displacement_explained") or names.get("predicted_motion_explained")
+    if name is None:
         return []
     study, weak = analysis.study, {}
     for cell in analysis.cells:

@@ -8,6 +8,8 @@ from pvvae.run.run import Run, RunConfig
 from pvvae.vae.held_out_scores import (
     EXPLAINED,
     FROZEN,
+    FROZEN_TRACKED,
+    TRACKED,
     motion_line,
     motion_sums,
     with_motion_explained,
@@ -29,7 +31,9 @@ def scored(*pairs, seen=9):
 
 
 def test_true_motion_scores_one_a_frozen_frame_zero_and_the_opposite_motion_less():
-    assert scored((pan(1), pan(1))) == {EXPLAINED: 1.0, FROZEN: 0.0}
+    ones, zeros = {EXPLAINED: 1.0, TRACKED: 1.0}, {FROZEN: 0.0, FROZEN_TRACKED: 0.0}
+    assert scored((pan(1), pan(1))) == ones | zeros
+    assert scored((pan(1)[:, :, [8] * 17], pan(1)))[TRACKED] == pytest.approx(0, abs=1e-3)
     assert scored((pan(0), pan(1)))[EXPLAINED] == pytest.approx(0, abs=1e-3)
     assert scored((pan(-1), pan(1)))[EXPLAINED] < -0.5
 
@@ -40,6 +44,8 @@ def test_clips_are_pooled_as_in_the_evaluation_so_still_ones_do_not_count():
     expected = predicted_motion(rows, seed=0)[EXPLAINED].value
     assert scored(*pairs)[EXPLAINED] == pytest.approx(expected) == scored(*pairs[:2])[EXPLAINED]
     assert 0.3 < expected < 0.7
+    tracked = predicted_motion(rows, seed=0)[TRACKED].value
+    assert scored(*pairs)[TRACKED] == pytest.approx(tracked) == scored(*pairs[:2])[TRACKED]
 
 
 def test_still_short_tiny_and_broken_clips_end_no_run():
@@ -47,7 +53,8 @@ def test_still_short_tiny_and_broken_clips_end_no_run():
     assert scored((pan(1, frames=13), pan(1, frames=13))) == {}
     for side in (1, 8):
         assert scored((pan(1, side=side), pan(1, side=side))).get(EXPLAINED, 1.0) == 1.0
-    assert scored((pan(1) * torch.nan, pan(1)))[EXPLAINED] == pytest.approx(0, abs=1e-3)
+    for name in (EXPLAINED, TRACKED):
+        assert scored((pan(1) * torch.nan, pan(1)))[name] == pytest.approx(0, abs=1e-3)
 
 
 def test_the_line_has_step_zero_from_the_log_or_says_once_why_there_is_no_score(tmp_path):
@@ -57,6 +64,10 @@ def test_the_line_has_step_zero_from_the_log_or_says_once_why_there_is_no_score(
     assert motion_line({"psnr": 23.94, EXPLAINED: 0.41}, run=tmp_path, step=4000, withheld=8) == (
         "validation at step 4,000: PSNR 23.9 dB, and the prediction explains 0.41 of the motion "
         "(step 0: -0.12, frozen frame: 0)"
+    )
+    both = {"psnr": 23.94, EXPLAINED: 0.09, TRACKED: 0.6}
+    assert motion_line(both, run=tmp_path, step=4000, withheld=8).endswith(
+        "explains 0.60 of the moving points' displacement (frozen frame: 0)"
     )
     assert motion_line({}, run=tmp_path, step=0, withheld=8).endswith("held-out clips")
     assert motion_line({}, run=tmp_path, step=0, withheld=4).endswith("held_out.frames leaves 4")

@@ -35,6 +35,7 @@ CONTROLLED = {
         "lpips",
         "rfvd",
         "predicted_mse",
+        "predicted_displacement_explained",
         "predicted_motion_explained",
         "position_error",
     ),
@@ -42,13 +43,14 @@ CONTROLLED = {
         *BALL_SCORES,
         *("fvd", "held_out_fvd", "motion_distance", "steadiness", "speed", "movement"),
     ),
-    CONTINUATION: ("motion_explained", "fvd"),
+    CONTINUATION: ("displacement_explained", "motion_explained", "fvd"),
 }
 """By stage, the metrics that can have controls."""
 ALIASES = {"repeated_predicted_mse": "repeated_mse"}
 """Metrics of controls whose names do not follow the rule."""
 MARGINS = {"psnr": 0.2, "psnr_nontrivial": 0.2, "ssim": 0.03, "lpips": 0.03}
 MARGINS |= {"predicted_motion_explained": 0.1, "steadiness": 0.1}
+MARGINS |= {"predicted_displacement_explained": 0.1}
 """Differences that decide nothing on one clip; they shrink with the root of the number of clips.
 A Fréchet distance's is 60% of the larger value, and any other score's is 10%. Ours: a rule of
 thumb, since the stored intervals are not those of paired differences."""

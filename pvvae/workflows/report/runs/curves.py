@@ -28,7 +28,7 @@ from pvvae.workflows.pages.svg import (
     svg_of,
 )
 from pvvae.workflows.report.runs.run_records import RunGroup, find_groups
-from pvvae.workflows.report.tables.scores import BY_FLOW, RECONSTRUCTION, at
+from pvvae.workflows.report.tables.scores import BY_FLOW, RECONSTRUCTION, SUPERSEDED, at
 
 # --- Values shown under the pointer
 
@@ -166,6 +166,11 @@ PANELS = (
         title=f"{_PSNR.label}, held out ({_PSNR.unit}); dashed: PCA", name="psnr", floor="pca_psnr"
     ),
     Panel(
+        title="Displacement explained by the prediction; dashed: frozen frame",
+        name="predicted_displacement_explained",
+        floor="frozen_displacement_explained",
+    ),
+    Panel(
         title="Motion explained by the prediction; dashed: frozen frame",
         name="predicted_motion_explained",
         floor="frozen_motion_explained",
@@ -290,6 +295,8 @@ def _logged(group: RunGroup, stage: str, panel: Panel) -> list[Series]:
     if group.memorises:
         lines = [line for line in lines if line["kind"] == "train"]
     if panel.name in BY_FLOW and _points(lines, "held_out", "position_error"):
+        return []
+    if panel.name in SUPERSEDED and _points(lines, "held_out", SUPERSEDED[panel.name]):
         return []
     found = {kind: _points(lines, kind, panel.name) for kind in ("train", "held_out")}
     drawn: dict[str, Drawn] = {"train": "line", "held_out": "points"}

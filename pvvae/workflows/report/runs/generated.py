@@ -171,14 +171,17 @@ def continuations(groups: Sequence[RunGroup]) -> str:
 
 
 def _motion(record: RunRecord) -> str:
+    found = {"run": record.results}
+    is_tracked = at("run", "metrics", "displacement_explained", "value")(found) is not None
+    what = "displacement" if is_tracked else "motion"
     ours, start, best = (
-        at("run", "metrics", f"{prefix}motion_explained", "value")({"run": record.results})
+        at("run", "metrics", f"{prefix}{what}_explained", "value")(found)
         for prefix in ("", "untrained_", "reconstruction_")
     )
     if ours is None or best is None:
         return ""
     before = "" if start is None else f"{start:z.2f} at step 0, "
     return (
-        f": the motion explained is {ours:z.2f}, compared with {before}0 for a frozen frame and "
+        f": the {what} explained is {ours:z.2f}, compared with {before}0 for a frozen frame and "
         f"{best:z.2f} for the reconstructions"
     )

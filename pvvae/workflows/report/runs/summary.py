@@ -241,9 +241,14 @@ def _predicted(groups: Sequence[RunGroup]) -> str:
 
 def _predicted_motion(groups: Sequence[RunGroup]) -> str:
     """Describe how well each VAE predicts motion, since blurring alone also lowers the error."""
-    positions, motions, poor = [], [], []
+    positions, poor = [], []
+    motions: dict[str, list[str]] = {}
     for group in groups:
-        motion = number(results_of(group), RECONSTRUCTION, "predicted_motion_explained")
+        what = "the moving points' displacement"
+        motion = number(results_of(group), RECONSTRUCTION, "predicted_displacement_explained")
+        if motion is None:
+            what = "the motion"
+            motion = number(results_of(group), RECONSTRUCTION, "predicted_motion_explained")
         error = number(results_of(group), RECONSTRUCTION, "position_error")
         frozen = number(results_of(group), RECONSTRUCTION, "frozen_position_error")
         if error is not None and frozen:
@@ -251,7 +256,7 @@ def _predicted_motion(groups: Sequence[RunGroup]) -> str:
             positions.append(f"<b>{error:.2f} pixels</b> for {name(group)}")
         elif motion is not None:
             amount = f"{motion:z.2f}".replace("-", "−")
-            motions.append(f"<b>{amount}</b> for {name(group)}")
+            motions.setdefault(what, []).append(f"<b>{amount}</b> for {name(group)}")
         if motion is not None and motion < LEAST_MOTION:
             poor.append(name(group))
     sentences = []
@@ -263,9 +268,9 @@ def _predicted_motion(groups: Sequence[RunGroup]) -> str:
             f"{_listed(frozen_errors)} for a frozen frame. Scores based on optical flow are left "
             "out, because it misses most of a ball's motion."
         )
-    if motions:
+    for what, amounts in motions.items():
         sentences.append(
-            f"The share of the motion that is predicted is {_listed(motions)}, where a frozen "
+            f"The share of {what} that is predicted is {_listed(amounts)}, where a frozen "
             "frame has 0 and a perfect prediction has 1."
         )
     if poor:

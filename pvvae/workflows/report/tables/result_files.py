@@ -252,6 +252,7 @@ SCORES = (
     measured(RECONSTRUCTION, "repeated_mse"),
     _computed("against_repeating", against_repeating),
     measured(RECONSTRUCTION, "moving_error_ratio"),
+    measured(RECONSTRUCTION, "predicted_displacement_explained"),
     measured(RECONSTRUCTION, "predicted_motion_explained"),
     measured(RECONSTRUCTION, "position_error"),
     _latent_distance(),

@@ -37,6 +37,8 @@ SCORED = {
 """What stands before a plugin's label, since one plugin may score several sources."""
 BY_FLOW = ("predicted_motion_explained", "steadiness", "speed")
 """Scores that are not shown for bouncing balls, whose motion optical flow misses."""
+SUPERSEDED = {"predicted_motion_explained": "predicted_displacement_explained"}
+"""Scores that miss small objects, each with the one that is shown instead where it is known."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -135,7 +137,13 @@ def measured(source: str, name: str) -> Score:
     score = declared(SCORES[name], source, metric(source, name))
     if name in BY_FLOW:
         balls = at(source, "protocol", "balls")
-        return replace(score, read=lambda found: None if balls(found) else score.read(found))
+        better = at(source, "metrics", SUPERSEDED.get(name, ""), "value")
+        return replace(
+            score,
+            read=lambda found: (
+                None if balls(found) or better(found) is not None else score.read(found)
+            ),
+        )
     if name in ARTEFACTS:
 
         def of_source(found: Found) -> str:

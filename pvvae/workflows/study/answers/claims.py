@@ -64,7 +64,7 @@ def _ancestors(study: Study, one: Condition, other: Condition, stage: str) -> li
 
 DIFFERENCES = ("dB", "%")
 """Units that are ratios already, so that their changes are given as absolute differences."""
-SHARES = ("motion_explained", "linear_share", "good_clips")
+SHARES = ("motion_explained", "displacement_explained", "linear_share", "good_clips")
 """Suffixes of metrics that are fractions; their changes are absolute differences too."""
 SIGNED = ("_steadiness", "_text_gain", "_against_repeated", "_against_extrapolated")
 """Last words of other metrics that can be zero or negative. A ratio of two such values is

@@ -33,3 +33,13 @@ def test_a_blur_lowers_the_error_but_explains_no_motion():
 def test_too_few_predicted_frames_give_no_score():
     x = panning()[:, :, :9]
     assert predicted_motion([predicted_flow_errors(x, x, seen=SEEN)], seed=0) == {}
+
+
+def test_a_vae_whose_tracks_are_right_is_not_said_to_predict_no_motion():
+    sums = {"predicted_flow_errors": [[9.0, 10.0]], "predicted_track_errors": [[4.0, 10.0]]}
+    row = {name: torch.tensor(one) for name, one in sums.items()}
+    tracked, by_flow = predicted_motion([row], seed=0).values()
+    assert (tracked.value, tracked.note) == (pytest.approx(0.6), None)
+    assert by_flow.value == pytest.approx(0.1) and "misses small objects" in by_flow.note
+    earlier = {"predicted_flow_errors": row["predicted_flow_errors"]}
+    assert list(predicted_motion([row, earlier], seed=0)) == ["predicted_motion_explained"]

@@ -134,3 +134,7 @@ def test_the_motion_that_the_prediction_explains_is_plotted_over_a_frozen_frame(
     [(title, svg)] = stage_plots(find_groups(tmp_path), "predictive")
     assert title == "Motion explained by the prediction; dashed: frozen frame"
     assert "stroke-dasharray" in svg
+    values |= {"predicted_displacement_explained": 0.6, "frozen_displacement_explained": 0.0}
+    run.log(200, "held_out", values, times={})
+    [(title, _)] = stage_plots(find_groups(tmp_path), "predictive")
+    assert title.startswith("Displacement explained")

@@ -92,12 +92,27 @@ def test_of_many_networks_only_the_best_are_named(runs, tmp_path, monkeypatch):
     )
 
 
+def test_displacement_and_the_motion_of_an_earlier_result_are_not_listed_together(runs, tmp_path):
+    copy = shutil.copytree(runs, tmp_path / "toy")
+    for name, tracked in (("cnn", None), ("vit", 0.6)):
+        path = copy / name / "evaluate_reconstruction" / "results.json"
+        results = json.loads(path.read_text())
+        results["metrics"]["predicted_motion_explained"] = {"value": 0.09}
+        results["metrics"]["predicted_displacement_explained"] = {"value": tracked}
+        path.write_text(json.dumps(results))
+    text = words(copy)
+    assert "of the motion that is predicted is 0.09 for cnn, where" in text
+    assert "displacement that is predicted is 0.60 for vit, where" in text
+    assert "cnn therefore hardly predicts motion" in text
+
+
 def test_no_sentence_is_repeated_for_each_vae(runs, tmp_path):
     copy = shutil.copytree(runs, tmp_path / "toy")
     for name, motion in (("cnn", 0.01), ("vit", -0.02)):
         path = copy / name / "evaluate_reconstruction" / "results.json"
         results = json.loads(path.read_text())
         results["metrics"]["predicted_motion_explained"] = {"value": motion}
+        results["metrics"].pop("predicted_displacement_explained", None)
         path.write_text(json.dumps(results))
     text = words(copy)
     assert "is predicted is 0.01 for cnn and −0.02 for vit" in text
