@@ -5,7 +5,7 @@
 """
 
 import errno
-import time
+from collections.abc import Callable
 from pathlib import Path
 
 from pvvae.errors import ConfigError
@@ -25,33 +25,45 @@ def is_remote(folder: Path | str) -> bool:
     return isinstance(folder, str) and "://" in folder
 
 
+def retried[T](action: Callable[[], T], may_pass: Callable[[BaseException], bool]) -> T:
+    """Call ``action``, and again after each of ``PAUSES`` while its error may pass."""
+    import tenacity  # late, because every command imports this file
+
+    return tenacity.Retrying(
+        retry=tenacity.retry_if_exception(may_pass),
+        wait=tenacity.wait_chain(*map(tenacity.wait_fixed, PAUSES)),
+        stop=tenacity.stop_after_attempt(1 + len(PAUSES)),
+        reraise=True,
+    )(action)
+
+
 def read_address(url: str, part: tuple[int, int] | None = None) -> bytes:
     """Read the file at ``url``, or its byte range ``part`` (offset, size), with retries.
 
     Raises:
         ConfigError: if the file cannot be read.
     """
-    # Imported late, because every command imports this file, and few read a URL.
     from http.client import HTTPException
     from urllib.error import HTTPError
 
-    for pause in (*PAUSES, None):
-        try:
-            data = _get(url, part)
-            if part is None or len(data) == part[1]:
-                return data
-            problem = f"gave {len(data)} bytes of {part[1]}"
-        except HTTPError as error:
-            problem = f"HTTP status {error.code}"
-            if error.code in GONE:
-                break
-        except (OSError, HTTPException) as error:
-            problem = str(error) or type(error).__name__
-            if isinstance(error, FileNotFoundError | PermissionError):
-                break
-        if pause is not None:
-            time.sleep(pause)
-    raise ConfigError(f"{url}: cannot be read: {problem}")
+    def read() -> bytes:
+        data = _get(url, part)
+        if part is not None and len(data) != part[1]:
+            raise OSError(f"gave {len(data)} bytes of {part[1]}")
+        return data
+
+    def may_pass(error: BaseException) -> bool:
+        if isinstance(error, HTTPError):
+            return error.code not in GONE
+        is_final = isinstance(error, FileNotFoundError | PermissionError)
+        return isinstance(error, OSError | HTTPException) and not is_final
+
+    try:
+        return retried(read, may_pass)
+    except HTTPError as error:
+        raise ConfigError(f"{url}: cannot be read: HTTP status {error.code}") from None
+    except (OSError, HTTPException) as error:
+        raise ConfigError(f"{url}: cannot be read: {str(error) or type(error).__name__}") from None
 
 
 def _get(url: str, part: tuple[int, int] | None) -> bytes:

@@ -14,7 +14,6 @@ import socket
 import ssl
 import sys
 import tempfile
-import time
 import warnings
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import ExitStack, contextmanager, suppress
@@ -140,35 +139,22 @@ def download(
     problems = ["PVVAE_OFFLINE is set"] if is_offline() else []
     for release in () if problems else releases:
         # Some cluster file systems lock within a node only, so each node has its own file.
-        partial = cache / f".partial-{socket.gethostname()}-{release.file}"
+        path = cache / f".partial-{socket.gethostname()}-{release.file}"
         for url in release.addresses():
             try:
-                _transfer_with_retries(url, partial, title=name)
-                if release.sha256 not in (None, found := file_digest(partial)):
+                addresses.retried(partial(_transfer, url, path, title=name), _may_pass)
+                if release.sha256 not in (None, found := file_digest(path)):
                     raise ConfigError(f"wrong checksum {found}, expected {release.sha256}")
-                verify(partial)
-                return partial.replace(cache / release.file)
+                verify(path)
+                return path.replace(cache / release.file)
             except (OSError, HTTPException, ValueError) as error:
-                reason = str(getattr(error, "reason", error)).removeprefix(f"{partial}: ")
+                reason = str(getattr(error, "reason", error)).removeprefix(f"{path}: ")
                 problems.append(f"{url}: {reason}")
             finally:
-                partial.unlink(missing_ok=True)
+                path.unlink(missing_ok=True)
     raise ConfigError(
         f"{name}: cannot download the weights to {cache} ({'; '.join(problems)}){REMEDY}"
     )
-
-
-def _transfer_with_retries(url: str, path: Path, *, title: str) -> None:
-    """Try again after each of ``addresses.PAUSES``; raise the last error."""
-    for pause in addresses.PAUSES:
-        try:
-            return _transfer(url, path, title=title)
-        except (OSError, HTTPException) as error:
-            if not _may_pass(error):
-                raise
-        collectives.alive()
-        time.sleep(pause)
-    return _transfer(url, path, title=title)
 
 
 def _may_pass(error: BaseException) -> bool:
@@ -185,6 +171,7 @@ def _may_pass(error: BaseException) -> bool:
 
 
 def _transfer(url: str, path: Path, *, title: str) -> None:
+    collectives.alive()
     request = Request(url, headers=addresses.CLIENT)
     with urlopen(request, timeout=addresses.SECONDS) as response, path.open("wb") as file:
         size = int(response.headers.get("Content-Length", 0))

@@ -6,13 +6,12 @@ import io
 import json
 import os
 import tarfile
-import time
 import zlib
 from collections.abc import Iterable, Mapping
 from pathlib import Path
 from typing import Any, BinaryIO, NamedTuple
 
-from pvvae.addresses import PAUSES
+from pvvae.addresses import retried
 from pvvae.data.file_names import is_hidden, printable
 from pvvae.data.tables.text import (
     CAPTION_SUFFIXES,
@@ -111,6 +110,7 @@ PASSING = (
     errno.EHOSTUNREACH,
     errno.ECONNRESET,
     errno.EREMOTEIO,
+    errno.ESHUTDOWN,  # a Lustre client that was evicted, until it reconnects
 )
 """Transient errors of network disks, after which a read is retried."""
 
@@ -121,14 +121,13 @@ def read_extent(path: Path, extent: Extent) -> bytes:
     Raises:
         ConfigError: if the file is missing or shorter than it was.
     """
-    for pause in (*PAUSES, None):
-        try:
-            return _read_once(path, extent)
-        except OSError as error:
-            if pause is None or error.errno not in PASSING:
-                raise ConfigError(f"{path}: cannot be read: {error.strerror}") from None
-            time.sleep(pause)
-    raise AssertionError("the last try returns or raises")
+    try:
+        return retried(
+            lambda: _read_once(path, extent),
+            lambda error: isinstance(error, OSError) and error.errno in PASSING,
+        )
+    except OSError as error:
+        raise ConfigError(f"{path}: cannot be read: {error.strerror}") from None
 
 
 def read_captions(

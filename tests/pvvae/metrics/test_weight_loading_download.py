@@ -15,7 +15,7 @@ from launchers.cli import main
 from pvvae import addresses
 from pvvae.config.reading import file_digest
 from pvvae.errors import ConfigError
-from pvvae.metrics import weight_catalog, weight_loading
+from pvvae.metrics import weight_catalog
 from pvvae.metrics.lpips import lpips_network
 from pvvae.metrics.weight_catalog import I3D_KINETICS, LPIPS_ALEX, LPIPS_VGG, RAFT, Release
 from pvvae.metrics.weight_loading import content_digest, fetch, load, weights_digest
@@ -55,7 +55,7 @@ def i3d_state():
 def pauses(monkeypatch):
     """The pauses that downloads ask for; none is waited out."""
     asked = []
-    monkeypatch.setattr(weight_loading, "time", SimpleNamespace(sleep=asked.append))
+    monkeypatch.setattr("tenacity.nap.time", SimpleNamespace(sleep=asked.append))
     return asked
 
 

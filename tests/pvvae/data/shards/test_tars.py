@@ -3,6 +3,7 @@ import io
 
 import pytest
 
+from pvvae import addresses
 from pvvae.data.shards import tars
 from pvvae.errors import ConfigError
 
@@ -22,13 +23,14 @@ class Away:
 
 @pytest.fixture
 def file(tmp_path, monkeypatch):
-    monkeypatch.setattr(tars, "PAUSES", (0.0, 0.0))
+    monkeypatch.setattr(addresses, "PAUSES", (0.0, 0.0))
     (tmp_path / "x").write_bytes(b"0123456789")
     return tmp_path / "x"
 
 
-def test_a_disk_that_comes_back_is_waited_for(file, monkeypatch):
-    monkeypatch.setattr(io, "FileIO", Away(errno.ESTALE, 2))
+@pytest.mark.parametrize("number", [errno.ESTALE, errno.ESHUTDOWN])
+def test_a_disk_that_comes_back_is_waited_for(number, file, monkeypatch):
+    monkeypatch.setattr(io, "FileIO", Away(number, 2))
     assert tars.read_extent(file, tars.Extent(2, 3)) == b"234"
 
 
