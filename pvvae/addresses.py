@@ -4,20 +4,29 @@
 (s3fs), and says which.
 """
 
-import errno
-from collections.abc import Callable
+import os
+from collections.abc import Callable, Iterable, Iterator
+from contextlib import contextmanager
+from functools import cache
 from pathlib import Path
+from typing import TYPE_CHECKING
 
 from pvvae.errors import ConfigError
+
+if TYPE_CHECKING:
+    import httpx2
 
 SECONDS = 30.0
 """The timeout after which a request is retried. Ours: object stores answer within a second."""
 PAUSES = (1.0, 5.0, 15.0)
 """Seconds before each retry, also for disks. Ours: a late clip delays a worker, not the run."""
-CLIENT = {"User-Agent": "pvvae"}
-"""Request headers. Cloudflare refuses the default user agent, Python-urllib."""
+HEADERS = {"User-Agent": "pvvae", "Accept-Encoding": "identity"}
+"""Some servers refuse the user agents of libraries, and ranges count uncompressed bytes."""
 GONE = (401, 403, 404, 410)
 """HTTP statuses that are permanent, and so are not retried."""
+BUSY = (408, 429)
+"""HTTP statuses below 500 that ask for another try."""
+CHUNK_BYTES = 2**18
 
 
 def is_remote(folder: Path | str) -> bool:
@@ -43,43 +52,83 @@ def read_address(url: str, part: tuple[int, int] | None = None) -> bytes:
     Raises:
         ConfigError: if the file cannot be read.
     """
-    from http.client import HTTPException
-    from urllib.error import HTTPError
 
     def read() -> bytes:
-        data = _get(url, part)
+        with opened(url, part) as (_, chunks):
+            data = b"".join(chunks)
         if part is not None and len(data) != part[1]:
             raise OSError(f"gave {len(data)} bytes of {part[1]}")
         return data
 
     def may_pass(error: BaseException) -> bool:
-        if isinstance(error, HTTPError):
-            return error.code not in GONE
         is_final = isinstance(error, FileNotFoundError | PermissionError)
-        return isinstance(error, OSError | HTTPException) and not is_final
+        return isinstance(error, OSError) and not is_final
 
     try:
         return retried(read, may_pass)
-    except HTTPError as error:
-        raise ConfigError(f"{url}: cannot be read: HTTP status {error.code}") from None
-    except (OSError, HTTPException) as error:
+    except OSError as error:
         raise ConfigError(f"{url}: cannot be read: {str(error) or type(error).__name__}") from None
 
 
-def _get(url: str, part: tuple[int, int] | None) -> bytes:
-    """Read a URL, or a byte range of it, in a single attempt.
+@contextmanager
+def opened(url: str, part: tuple[int, int] | None = None) -> Iterator[tuple[int, Iterable[bytes]]]:
+    """Ask once for a file or its byte range. Yield its size, or 0 if unknown, and its chunks.
 
     Raises:
-        OSError: if it fails.
+        ConnectionError: if the server is busy, or the connection broke.
+        FileNotFoundError: if the server does not have the file, or does not give it to us.
+        OSError: for other failures, such as a host name that is not found.
+        ConfigError: if the address is malformed, or of an unknown kind.
     """
-    if url.startswith(("http://", "https://")):
-        from urllib.request import Request, urlopen
+    if not url.startswith(("http://", "https://")):
+        data = _from_store(url, part)
+        yield len(data), [data]
+        return
+    import httpx2
 
-        wanted = {} if part is None else {"Range": f"bytes={part[0]}-{sum(part) - 1}"}
-        with urlopen(Request(url, headers=CLIENT | wanted), timeout=SECONDS) as answer:
-            if part is not None and answer.status != 206:
-                raise OSError(errno.EPROTO, "the server does not give parts of files")
-            return bytes(answer.read())
+    wanted = {} if part is None else {"Range": f"bytes={part[0]}-{sum(part) - 1}"}
+    try:
+        with _client(os.getpid()).stream("GET", url, headers=wanted, timeout=SECONDS) as answer:
+            status = answer.status_code
+            if not answer.is_success:
+                kind = ConnectionError if status >= 500 or status in BUSY else OSError
+                problem = f"HTTP status {status} ({answer.reason_phrase})"
+                raise (FileNotFoundError if status in GONE else kind)(problem)
+            if part is not None and status != 206:
+                raise OSError("the server does not give parts of files")
+            yield int(answer.headers.get("Content-Length", 0)), answer.iter_raw(CHUNK_BYTES)
+    except (httpx2.InvalidURL, httpx2.UnsupportedProtocol, UnicodeError) as error:
+        raise ConfigError(f"{url}: {error}") from None
+    except (httpx2.RemoteProtocolError, httpx2.ReadError) as error:
+        raise ConnectionError(f"cut off ({error})") from error
+    except httpx2.HTTPError as error:
+        is_broken = isinstance(error, httpx2.TimeoutException) or _was_dropped(error)
+        raise (ConnectionError if is_broken else OSError)(str(error)) from error
+
+
+@cache
+def _client(process: int) -> httpx2.Client:
+    """The client that keeps a process's connections open. A forked reader needs its own."""
+    import httpx2
+
+    try:
+        limits = httpx2.Limits(keepalive_expiry=SECONDS)  # longer than a training step
+        return httpx2.Client(headers=HEADERS, follow_redirects=True, limits=limits)
+    except (ValueError, httpx2.InvalidURL) as error:
+        remedy = "correct https_proxy, http_proxy, all_proxy or no_proxy"
+        raise ConfigError(f"the proxy cannot be used ({error}); {remedy}") from None
+
+
+def _was_dropped(error: BaseException | None) -> bool:
+    """Whether the other side refused or ended the connection, by the causes of an error."""
+    from ssl import SSLEOFError
+
+    while error is not None and not isinstance(error, ConnectionError | SSLEOFError):
+        error = error.__cause__ or error.__context__
+    return error is not None
+
+
+def _from_store(url: str, part: tuple[int, int] | None) -> bytes:
     import fsspec
 
     try:

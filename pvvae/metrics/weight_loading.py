@@ -11,18 +11,14 @@ import os
 import pickle
 import re
 import socket
-import ssl
 import sys
 import tempfile
 import warnings
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import ExitStack, contextmanager, suppress
 from functools import partial
-from http.client import HTTPException
 from pathlib import Path
 from typing import Any, BinaryIO
-from urllib.error import HTTPError
-from urllib.request import Request, urlopen
 
 import numpy as np
 import torch
@@ -89,9 +85,6 @@ def _in_latin1(text: str, encoding: str) -> bytes:
 
 # --- Downloading into a cache that processes share
 
-CHUNK_BYTES = 2**18
-BUSY_STATUSES = (408, 429)
-"""HTTP statuses below 500 that ask for another try."""
 REMEDY = (
     "; try again, or run `pvvae weights --fetch FOLDER` on a machine with internet and set "
     "PVVAE_WEIGHTS=FOLDER"
@@ -147,8 +140,8 @@ def download(
                     raise ConfigError(f"wrong checksum {found}, expected {release.sha256}")
                 verify(path)
                 return path.replace(cache / release.file)
-            except (OSError, HTTPException, ValueError) as error:
-                reason = str(getattr(error, "reason", error)).removeprefix(f"{path}: ")
+            except (OSError, ValueError) as error:
+                reason = str(error).removeprefix(f"{path}: ").removeprefix(f"{url}: ")
                 problems.append(f"{url}: {reason}")
             finally:
                 path.unlink(missing_ok=True)
@@ -163,18 +156,12 @@ def _may_pass(error: BaseException) -> bool:
     A missing file, a full disk or a machine without internet stays as it is, and the user should
     not wait for that answer.
     """
-    if isinstance(error, HTTPError):
-        return error.code >= 500 or error.code in BUSY_STATUSES
-    cause = getattr(error, "reason", None)
-    broke = ConnectionError | TimeoutError | HTTPException | ssl.SSLEOFError
-    return isinstance(error, broke) or isinstance(cause, broke)
+    return isinstance(error, ConnectionError)
 
 
 def _transfer(url: str, path: Path, *, title: str) -> None:
     collectives.alive()
-    request = Request(url, headers=addresses.CLIENT)
-    with urlopen(request, timeout=addresses.SECONDS) as response, path.open("wb") as file:
-        size = int(response.headers.get("Content-Length", 0))
+    with addresses.opened(url) as (size, chunks), path.open("wb") as file:
         with Bar(
             desc=f"downloading {title}",
             total=size or None,
@@ -183,10 +170,8 @@ def _transfer(url: str, path: Path, *, title: str) -> None:
             delay=0.5,
             mininterval=0.5 if sys.stderr.isatty() else 10.0,
         ) as bar:
-            while chunk := response.read(CHUNK_BYTES):
+            for chunk in chunks:
                 bar.update(file.write(chunk))
-        if file.tell() < size:
-            raise ConnectionError(f"cut off after {file.tell()} of {size} bytes")
         file.flush()
         os.fsync(file.fileno())
 

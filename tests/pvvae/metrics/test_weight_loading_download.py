@@ -94,7 +94,9 @@ def test_concurrent_users_download_once(alex, host, tmp_path):
 
 
 @pytest.mark.parametrize("reason", ["cut off", "wrong checksum", "refused", "PVVAE_OFFLINE"])
-def test_a_failure_is_one_line_and_leaves_no_file(reason, alex, host, tmp_path, monkeypatch):
+def test_a_failure_is_one_line_and_leaves_no_file(
+    reason, alex, host, pauses, tmp_path, monkeypatch
+):
     if reason == "cut off":
         host.trouble.extend(["cuts"] * 99)
     elif reason == "wrong checksum":
@@ -108,6 +110,7 @@ def test_a_failure_is_one_line_and_leaves_no_file(reason, alex, host, tmp_path, 
         load(alex, cache=tmp_path / "cache")
     assert cached(tmp_path / "cache") == []
     assert host.asked == {"cut off": 1 + len(addresses.PAUSES), "wrong checksum": 1}.get(reason, 0)
+    assert bool(pauses) == (reason in ("cut off", "refused"))
 
 
 def test_a_failed_download_is_retried_with_growing_pauses(

@@ -1,5 +1,6 @@
 """A real server that stalls, cuts its answers and errs, and one of buckets (``make remote``)."""
 
+import multiprocessing
 import shutil
 import socket
 from typing import ClassVar
@@ -146,6 +147,56 @@ def test_a_server_is_not_asked_by_the_name_that_some_refuse(server):
     index = ShardIndex.open(url(server))
     assert len(index) > 0
     assert server.clients == {"pvvae"}
+
+
+@pytest.fixture
+def digits(server, tmp_path):
+    """The address of a file of ten bytes, for a client that has not been made yet."""
+    server.folder = tmp_path
+    (tmp_path / "x.tar").write_bytes(b"0123456789")
+    addresses._client.cache_clear()
+    yield f"{url(server)}/x.tar"
+    addresses._client.cache_clear()
+
+
+def test_each_reader_keeps_one_connection_of_its_own(digits, server, monkeypatch):
+    monkeypatch.setattr(addresses, "SECONDS", 60.0)
+
+    def read():
+        assert [addresses.read_address(digits, (i, 1)) for i in range(3)] == [b"0", b"1", b"2"]
+
+    read()
+    worker = multiprocessing.get_context("fork").Process(target=read)
+    worker.start()
+    worker.join()
+    read()
+    assert (worker.exitcode, server.asked, server.connections) == (0, 9, 2)
+
+
+def test_a_range_follows_a_redirection_and_is_never_the_whole_file(digits, server):
+    server.trouble = ["moves"]
+    assert addresses.read_address(digits, (2, 3)) == b"234"
+    server.trouble = ["gives all"] * 10
+    with pytest.raises(ConfigError, match="does not give parts of files"):
+        addresses.read_address(digits, (2, 10))
+
+
+def test_the_proxy_of_the_environment_is_used(digits, server, monkeypatch):
+    monkeypatch.setenv("http_proxy", url(server))
+    monkeypatch.setenv("no_proxy", "10.0.0.0/8,.local,::1")
+    with socket.socket() as taken:
+        taken.bind(("127.0.0.1", 0))
+        behind = f"http://127.0.0.1:{taken.getsockname()[1]}/x.tar"
+        assert addresses.read_address(behind, (2, 3)) == b"234"
+
+
+def test_a_malformed_address_or_proxy_gets_one_line(digits, monkeypatch):
+    with pytest.raises(ConfigError, match=r"^http://127.0.0.1:port/x: Invalid port"):
+        addresses.read_address("http://127.0.0.1:port/x")
+    addresses._client.cache_clear()
+    monkeypatch.setenv("http_proxy", "nonsense://127.0.0.1")
+    with pytest.raises(ConfigError, match=r"proxy cannot be used .* correct https_proxy"):
+        addresses.read_address(digits)
 
 
 @pytest.mark.remote
