@@ -1,6 +1,6 @@
 """Atomic writes: after a kill or on a full disk, the old file or the new one is there, whole.
 
-It also lists folders on disks that other machines write to.
+It also lists folders on disks that other machines write to, and tells a disk's kind.
 """
 
 import errno
@@ -211,3 +211,15 @@ def in_units(size: float) -> str:
     units = ((1e12, "TB"), (1e9, "GB"), (1e6, "MB"))
     scale, unit = next((pair for pair in units if size >= pair[0]), (1e3, "kB"))
     return f"{size / scale:.{0 if size >= 10 * scale else 1}f} {unit}"
+
+
+def is_on(file_system: str, path: Path | int) -> bool:
+    """Whether a path, or an open file's descriptor, is on a file system such as "tmpfs"."""
+    import psutil
+
+    device = os.stat(path).st_dev
+    for mount in psutil.disk_partitions(all=True):
+        with suppress(OSError):  # a mount that we may not look at
+            if mount.fstype == file_system and os.stat(mount.mountpoint).st_dev == device:
+                return True
+    return False

@@ -1,17 +1,21 @@
 """A real server that stalls, cuts its answers and errs, and one of buckets (``make remote``)."""
 
+import errno
 import multiprocessing
+import os
 import shutil
 import socket
+from types import SimpleNamespace
 from typing import ClassVar
 
+import diskcache
 import fsspec
 import numpy as np
 import pytest
 from fsspec import AbstractFileSystem
 
 from pvvae import addresses
-from pvvae.data.shards import samples
+from pvvae.data.shards import remote, samples
 from pvvae.data.shards.decoding import read_clip
 from pvvae.data.shards.index import ShardIndex
 from pvvae.data.shards.remote import RemoteFolder
@@ -72,18 +76,114 @@ def test_a_server_that_is_gone_is_an_error(server):
             ShardIndex.open(gone)
 
 
-def test_the_cache_keeps_its_bound_and_what_was_read_last(server, tmp_path):
-    name = next(path.name for path in server.folder.glob("*.tar"))
-    folder = RemoteFolder(url(server), cache=tmp_path / "small", most=1000)
-    for i in range(20):
-        assert len(folder.read(name, Extent(300 * i, 300))) == 300
-        held = [p for p in (tmp_path / "small/remote").iterdir() if not p.name.startswith(".")]
-        assert sum(path.stat().st_size for path in held) <= 1000
-    asked = server.asked
-    folder.read(name, Extent(300 * 19, 300))
-    assert server.asked == asked
-    folder.read(name, Extent(0, 300))
-    assert server.asked == asked + 1
+CLIP = 2**16
+
+
+@pytest.fixture
+def clips(server, tmp_path):
+    """The content of the server's x.tar, which is 60 clips long."""
+    server.folder, content = tmp_path, np.random.default_rng(0).bytes(60 * CLIP)
+    (tmp_path / "x.tar").write_bytes(content)
+    yield content
+    remote._clip_cache.cache_clear()
+
+
+def clip(folder, number):
+    return folder.read("x.tar", Extent(number * CLIP, CLIP))
+
+
+def bytes_in(folder):
+    return sum(path.stat().st_size for path in folder.rglob("*") if path.is_file())
+
+
+@pytest.mark.parametrize("is_given", [True, False])
+def test_the_cache_keeps_its_bound_and_what_was_read_last(
+    is_given, clips, server, tmp_path, monkeypatch
+):
+    monkeypatch.setattr(shutil, "disk_usage", lambda _: SimpleNamespace(free=39 * CLIP))
+    folder = RemoteFolder(url(server), most=20 * CLIP if is_given else None)
+    for i in range(60):
+        assert clip(folder, i) == clips[i * CLIP : (i + 1) * CLIP]
+        assert bytes_in(tmp_path / "cache") <= 20 * CLIP
+    assert (clip(folder, 59), server.asked) == (clips[-CLIP:], 60)
+    assert (clip(folder, 0), server.asked) == (clips[:CLIP], 61)
+
+
+def test_a_full_cache_loses_no_clip_and_still_gives_what_it_has(clips, server, monkeypatch, capsys):
+    def refuse(*_, key):
+        raise OSError(errno.EDQUOT, "Disk quota exceeded")
+
+    folder = RemoteFolder(url(server))
+    clip(folder, 0)
+    monkeypatch.setattr(diskcache.Disk, "store", refuse)
+    assert b"".join(clip(folder, i) for i in range(4)) == clips[: 4 * CLIP]
+    assert server.asked == 4
+    (line,) = capsys.readouterr().err.splitlines()
+    assert "Disk quota exceeded" in line and "PVVAE_CACHE" in line
+
+
+class Planted:
+    """Makes a folder when it is unpickled."""
+
+    def __init__(self, path):
+        self.path = path
+
+    def __reduce__(self):
+        return os.mkdir, (self.path,)
+
+
+@pytest.mark.parametrize("damage", ["zeros", "pickle", "database"])
+def test_a_damaged_cache_gives_no_wrong_clip_and_runs_no_code(damage, clips, server, tmp_path):
+    folder = RemoteFolder(url(server))
+    clip(folder, 0)
+    remote._clip_cache.cache_clear()
+    (place,) = (tmp_path / "cache").iterdir()
+    if damage == "pickle":
+        with diskcache.Cache(place) as stored:
+            stored[next(iter(stored))] = Planted(tmp_path / "planted")
+    else:
+        next(place.rglob("*.val" if damage == "zeros" else "*.db")).write_bytes(bytes(CLIP))
+    assert (clip(folder, 0), server.asked) == (clips[:CLIP], 2)
+    assert not (tmp_path / "planted").exists()
+
+
+@pytest.mark.parametrize("obstacle", [None, "fill the memory", "another user"])
+def test_the_cache_is_a_private_folder_on_the_disk_for_temporary_files(
+    obstacle, clips, server, tmp_path, monkeypatch, capsys
+):
+    monkeypatch.delenv("PVVAE_CACHE")
+    monkeypatch.setenv("TMPDIR", str(tmp_path))
+    kind = "tmpfs" if obstacle == "fill the memory" else "ext4"
+    mounts = [SimpleNamespace(fstype=kind, mountpoint=tmp_path)]
+    monkeypatch.setattr("psutil.disk_partitions", lambda all: mounts)
+    user = os.getuid() + (obstacle == "another user")
+    monkeypatch.setattr(os, "getuid", lambda: user)
+    assert [clip(RemoteFolder(url(server)), 0) for _ in range(2)] == [clips[:CLIP]] * 2
+    if obstacle:
+        assert server.asked == 2 and obstacle in capsys.readouterr().err
+    else:
+        assert server.asked == 1
+        assert (tmp_path / f"pvvae-clips-{user}").stat().st_mode & 0o777 == 0o700
+
+
+def test_readers_fill_one_cache_at_once(clips, server, monkeypatch):
+    monkeypatch.setattr(addresses, "SECONDS", 60.0)
+    folder = RemoteFolder(url(server))
+    clip(folder, 0)  # the readers inherit an open database
+
+    def read(first):
+        for i in range(first, 60, 3):
+            clip(folder, i)
+
+    readers = [
+        multiprocessing.get_context("fork").Process(target=read, args=(i,)) for i in range(3)
+    ]
+    for reader in readers:
+        reader.start()
+    for reader in readers:
+        reader.join()
+    assert server.asked == 60
+    assert (b"".join(clip(folder, i) for i in range(60)), server.asked) == (clips, 60)
 
 
 def test_what_another_file_of_the_same_name_had_is_not_read(server, tmp_path):
