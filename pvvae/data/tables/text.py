@@ -1,7 +1,6 @@
 """Text as data sets store it: undeclared encodings, the names of columns, and captions."""
 
 import ast
-import codecs
 import json
 import re
 import warnings
@@ -16,10 +15,9 @@ from pvvae.errors import ConfigError
 
 # --- Encodings
 
-BOMS = {
-    "utf-32": (codecs.BOM_UTF32_LE, codecs.BOM_UTF32_BE),
-    "utf-16": (codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE),
-}
+UNICODE = ("utf-8-sig", "utf-16", "utf-16-le", "utf-16-be", "utf-32", "utf-8")
+HEAD = 1024
+"""Bytes by which the forms of Unicode are told apart."""
 KEPT = 2**23
 """Characters that are kept from each end of a line that is shortened."""
 
@@ -38,7 +36,9 @@ def text_lines(
     """
     number = 1
     try:
-        with path.open(encoding=_encoding(path), errors="surrogateescape") as file:
+        with path.open("rb") as raw:
+            encoding = _encoding(raw.read(HEAD))
+        with path.open(encoding=encoding, errors="surrogateescape") as file:
             lines = iter(partial(file.readline, longest + 1 if longest else -1), "")
             for number, line in enumerate(_shortened_lines(file) if shorten else lines, 1):
                 if longest and len(line) > longest and not line.endswith("\n"):
@@ -76,23 +76,21 @@ def _shortened_lines(file: TextIO) -> Iterator[str]:
 
 def lenient_text(data: bytes) -> str:
     """Decode metadata, replacing invalid bytes, since titles are often not UTF-8."""
-    return data.decode(encoding_of(data), "replace").lstrip("\ufeff")
+    return data.decode(_encoding(data[:HEAD]), "replace").lstrip("\ufeff")
 
 
-def _encoding(path: Path) -> str:
-    with path.open("rb") as file:
-        return encoding_of(file.read(256))
+def _encoding(data: bytes, among: tuple[str, ...] = UNICODE) -> str:
+    """The most likely of these encodings, or the last if none fits. Binary data gets UTF-8."""
+    import chardet  # late, because most commands read no table
 
-
-def encoding_of(data: bytes) -> str:
-    """The Unicode encoding that the first bytes of a text suggest."""
-    head = data[:256]
-    for encoding, marks in BOMS.items():
-        if head.startswith(marks):
-            return encoding
-    if head.count(0) > len(head) / 4:
-        return "utf-16-le" if head[1::2].count(0) > head[::2].count(0) else "utf-16-be"
-    return "utf-8"
+    found = chardet.detect(
+        data,
+        max_bytes=LONGEST,
+        compat_names=False,
+        include_encodings=among,
+        no_match_encoding=among[-1],
+    )
+    return found["encoding"] or "utf-8"
 
 
 # --- Column names
@@ -179,15 +177,11 @@ def decoded_caption(data: bytes) -> tuple[str, str]:
     """Decode a caption file. Returns the caption and a warning, which is empty if all is well."""
     if len(data) > LONGEST:
         return "", TOO_LARGE
-    encoding, doubt = encoding_of(data), ""
-    try:
-        text = data.decode(encoding)
-    except UnicodeError:
-        text = data.decode("cp1252", "replace") if encoding == "utf-8" else "\x01"
-        doubt = "not UTF-8, so read as Windows-1252; save it as UTF-8 if the text looks wrong"
-    if CONTROL.search(text := tidied(text)):
+    encoding = _encoding(data, (*UNICODE, "ascii", "cp1252"))
+    if CONTROL.search(text := tidied(data.decode(encoding, "replace"))):
         return "", NOT_TEXT
-    return text, doubt
+    doubt = "not UTF-8, so read as Windows-1252; save it as UTF-8 if the text looks wrong"
+    return text, doubt if encoding == "cp1252" else ""
 
 
 def tidied(text: str) -> str:

@@ -51,12 +51,14 @@ def test_every_text_comes_through_every_form(form, encoding, tmp_path):
     [
         ("a café".encode("cp1252"), "a café", "read as Windows-1252"),
         ("a cat".encode("utf-16-be"), "a cat", None),
-        ("кот спит".encode("utf-16-le"), "", "not text in a known encoding"),
+        ("кот спит".encode("utf-16-le"), "кот спит", None),
+        (bytes(range(256)), "", "not text in a known encoding"),
+        (b"a cat\0\0\0", "a cat", None),
         (b"\x1b[32ma cat\x1b[0m\0", "a cat", None),
         (b"x" * 2**21, "", "larger than 1 MB"),
         (b"0 0.5 0.5 0.1 0.1\n", "", "passed over 1: 1 .txt"),
     ],
-    ids=range(6),
+    ids=range(8),
 )
 def test_a_doubtful_file_gets_a_line(data, text, note, tmp_path):
     videos(tmp_path, 1)

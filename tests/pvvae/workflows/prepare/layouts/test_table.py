@@ -71,6 +71,14 @@ def test_every_form_gives_the_clean_result(name, text, encoding, tmp_path):
     assert [(s.path, s.label) for s in read_clip_list(tmp_path / name)] == clips
 
 
+@pytest.mark.parametrize("first", ["utf-8", "cp1252"])
+@pytest.mark.parametrize("last", ["utf-8", "cp1252"])
+def test_each_row_of_joined_tables_keeps_its_accents(first, last, tmp_path):
+    head, tail = "path,label\na.mp4,crème\n".encode(first), "b.mp4,brûlée\n".encode(last)
+    (tmp_path / "t.csv").write_bytes(head + b"\n" * 2000 + tail)
+    assert [s.label for s in table_sources(tmp_path / "t.csv").sources] == ["crème", "brûlée"]
+
+
 @pytest.mark.parametrize("pair", ["['0:00:01.0', '0:02']", "[[1,2]]", "(1, 2)", "0:01 - 0:02"])
 def test_a_single_pair_of_times(pair, tmp_path):
     found = read(tmp_path, f'path,timestamp,caption\na,"{pair}",hello, world\n')
