@@ -19,7 +19,7 @@ from launchers.slurm.site import describe_site
 from launchers.slurm.standing import submitted_below
 from launchers.status.runs import Status, status_of
 from pvvae import __version__
-from pvvae.accelerator import ROOT, installed_cuda
+from pvvae.accelerator import installed_cuda
 from pvvae.config.reading import read_json
 from pvvae.errors import ConfigError, one_line
 from pvvae.files import find_below, write_text
@@ -197,8 +197,8 @@ def _section(title: str, parts: Sequence[str]) -> str:
 def _versions() -> Iterator[str]:
     yield f"pvvae {__version__}, Python {platform.python_version()} in {sys.prefix}"
     with suppress(ConfigError):
-        if (ROOT / ".git").exists():
-            yield "commit " + told(["git", "-C", str(ROOT), "describe", "--always", "--dirty"])
+        if ((root := Path(__file__).parents[2]) / ".git").exists():
+            yield "commit " + told(["git", "-C", str(root), "describe", "--always", "--dirty"])
     yield f"{platform.platform()}, on {platform.node()}"
     yield f"torch is built for {f'CUDA {cuda}' if (cuda := installed_cuda()) else 'CPUs'}"
     listed, trouble = driver()
