@@ -7,6 +7,7 @@ from dataclasses import replace
 from types import SimpleNamespace
 
 import pytest
+import tenacity
 import torch
 from safetensors.torch import save_file
 from torch import nn
@@ -55,7 +56,7 @@ def i3d_state():
 def pauses(monkeypatch):
     """The pauses that downloads ask for; none is waited out."""
     asked = []
-    monkeypatch.setattr("tenacity.nap.time", SimpleNamespace(sleep=asked.append))
+    monkeypatch.setattr(tenacity.nap, "time", SimpleNamespace(sleep=asked.append))
     return asked
 
 

@@ -11,6 +11,7 @@ from typing import ClassVar
 import diskcache
 import fsspec
 import numpy as np
+import psutil
 import pytest
 from fsspec import AbstractFileSystem
 
@@ -155,7 +156,7 @@ def test_the_cache_is_a_private_folder_on_the_disk_for_temporary_files(
     monkeypatch.setenv("TMPDIR", str(tmp_path))
     kind = "tmpfs" if obstacle == "fill the memory" else "ext4"
     mounts = [SimpleNamespace(fstype=kind, mountpoint=tmp_path)]
-    monkeypatch.setattr("psutil.disk_partitions", lambda all: mounts)
+    monkeypatch.setattr(psutil, "disk_partitions", lambda all: mounts)
     user = os.getuid() + (obstacle == "another user")
     monkeypatch.setattr(os, "getuid", lambda: user)
     assert [clip(RemoteFolder(url(server)), 0) for _ in range(2)] == [clips[:CLIP]] * 2
