@@ -222,7 +222,7 @@ def _vae_of(training: DenoiserTrainingConfig, earlier: Earlier) -> str | PeerCon
     if not isinstance(training.latents, str):
         return training.latents.vae
     folder = Path(training.latents)
-    making = earlier.get(folder.absolute()) or program.load(folder / "config.yaml", ())[1]
+    making = earlier.get(folder.absolute()) or program.stored_config(folder)
     vae: str | PeerConfig = making.vae
     return vae
 

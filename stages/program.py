@@ -33,6 +33,7 @@ from pvvae.run.resume import (
     request_of,
     stored_settings,
 )
+from pvvae.run.trust import check_stored_vae, stored_plugins
 
 _NOT_STAGES = ("program", "__main__")
 _RUN_KEYS = ("vae", "predictor", "control", "teacher", "init", "latents", "latte", "samples")
@@ -61,6 +62,20 @@ def load(path: Path, overrides: Sequence[str]) -> tuple[Callable[[Any], None], A
     """
     data, sets = _read_yaml(path), codec.read_overrides(overrides)
     return decode(_with_own_rate(codec.apply_values(data, sets), path, sets)[0], path)
+
+
+def stored_config(run: Path, overrides: Sequence[str] = ()) -> Any:
+    """The config of a run that the user has named as a folder, and so may never have read.
+
+    Raises:
+        ConfigError: if it is damaged, or would run code that the user has not named.
+    """
+    path, plain = run / "config.yaml", read_config(run)
+    plugins = [str(file.resolve()) for file in stored_plugins(run, plain)]
+    for key in ("vae", "teacher", "latents.vae"):
+        check_stored_vae(value_at(plain, key), folder=run)
+    sets = codec.read_overrides(overrides)
+    return decode(codec.apply_values(plain | {"plugins": plugins}, sets), path)[1]
 
 
 @dataclass(frozen=True, kw_only=True)

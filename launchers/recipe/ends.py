@@ -11,9 +11,9 @@ from pvvae import config as codec
 from pvvae.config.layers import Change, user_wins
 from pvvae.errors import ConfigError, prefixed, quoted
 from pvvae.run.data_seen import value_at
-from pvvae.run.fingerprints import plugin_in_run
 from pvvae.run.folder import is_run, read_config, run_of
 from pvvae.run.interface import VAES
+from pvvae.run.trust import stored_plugins
 
 INIT, VAE = "init", "vae"
 OF_THE_NETWORK = ("backbone", "latent", "images")
@@ -82,12 +82,12 @@ def _plugins(model: str) -> dict[str, Any]:
     if not (names := _stored(model).get("plugins")):
         return {}
 
-    def found(name: str) -> str:
-        file = plugin_in_run(run_of(resolve_vae(model)[1]), name)
+    def found(name: str, file: Path) -> str:
         # A name that already means this file stays, so that begun pipelines keep their configs.
         return name if Path(name).resolve() == file.resolve() else str(file)
 
-    return {"plugins": list(map(found, names))}
+    files = stored_plugins(run_of(resolve_vae(model)[1]), {"plugins": names})
+    return {"plugins": list(map(found, names, files, strict=True))}
 
 
 def with_discriminator_of(stage: Stage, model: str) -> Stage:

@@ -25,6 +25,7 @@ from pvvae.run.fingerprints import found_at, path_in_run, places_of
 from pvvae.run.folder import checkpoint_folders, is_run, read_config
 from pvvae.run.inputs import GENERATOR
 from pvvae.run.resume import is_accepted
+from pvvae.run.trust import check_stored_vae
 
 MEASURED = "latents.json"
 """In a run that encodes while it trains: the scale that it measured before its first step."""
@@ -43,9 +44,12 @@ class LatentRecord:
 
     def vaes(self, run: Path) -> list[str | PeerConfig]:
         """Candidates for the VAE, the likeliest first."""
-        if self.peer is not None:
-            return [self.peer]
-        return [*found_at(self.vae, run=run)] if self.vae else []
+        found: list[str | PeerConfig] = [] if self.peer is None else [self.peer]
+        if self.vae and not found:
+            found += found_at(self.vae, run=run)
+        for vae in found:
+            check_stored_vae(vae, folder=run)
+        return found
 
 
 def check_same_captions(run: Path, digest: str) -> None:

@@ -20,9 +20,9 @@ from pvvae.pretrained.weight_files import LazyTensors, fill, inflate, open_tenso
 from pvvae.run import checkpoints
 from pvvae.run.checkpoints import Checkpoint
 from pvvae.run.completeness import FINISHED, lost_file, lost_weights
-from pvvae.run.fingerprints import plugin_in_run
 from pvvae.run.folder import read_config, run_of, step_of_folder
 from pvvae.run.progress import say
+from pvvae.run.trust import stored_plugins
 
 
 def checkpoint_of(run: Path, step: int | None = None) -> Checkpoint:
@@ -131,12 +131,9 @@ def load_run_plugins(run: Path, plain: dict[str, Any]) -> None:
     """Import the files that register the networks of a run's config.
 
     Raises:
-        ConfigError: if they are not named as files, or cannot be imported.
+        ConfigError: if they are not named as files, are not trusted, or cannot be imported.
     """
-    plugins = plain.get("plugins") or []
-    if not isinstance(plugins, list) or not all(isinstance(one, str) for one in plugins):
-        raise ConfigError(f"{run}/config.yaml: damaged: plugins must be a list of files")
-    codec.load_plugins({"plugins": [str(plugin_in_run(run_of(run), one)) for one in plugins]})
+    codec.load_plugins({"plugins": list(map(str, stored_plugins(run_of(run), plain)))})
 
 
 def load_vae_weights(

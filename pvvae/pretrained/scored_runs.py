@@ -15,6 +15,7 @@ from pvvae.run.interface import VAES, Output
 from pvvae.run.outdated import changes_under
 from pvvae.run.progress import say
 from pvvae.run.replaced import version_read_by
+from pvvae.run.trust import stored_plugins
 
 Runs = dict[Path, dict[str, Any]]
 """Stored configs by run folder."""
@@ -62,7 +63,10 @@ def scored_vae(source: Path, *, key: str = "vae", quiet: bool = False) -> Path:
 
 def stored_evaluation(folder: Path, output: Output = "reconstruction_scores") -> dict[str, Any]:
     """The config with which a pipeline has made these scores; empty if it has not."""
-    return next(iter(_holding(_runs_in(folder), output).values()), {})
+    for run, plain in _holding(_runs_in(folder), output).items():
+        stored_plugins(run, plain)  # they pass into the caller's config
+        return plain
+    return {}
 
 
 def latents_in(folder: Path) -> Path | None:

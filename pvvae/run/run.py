@@ -73,6 +73,7 @@ from pvvae.run.resume import (
     set_aside_old_rollouts,
 )
 from pvvae.run.tracking import Tracker, TrackingConfig
+from pvvae.run.trust import remember
 
 # --- Unused plugins
 
@@ -217,6 +218,7 @@ class Run:
         if lost := lost_file(self.folder):
             say(f"{self.folder}: {lost} is missing, so it is made again")
         self._lock = lock_folder(self.folder)
+        remember(config.plugins)
         if lost:
             (self.folder / FINISHED).unlink(missing_ok=True)
         if not is_begun(self.folder):  # what a failed start left may be of another config

@@ -127,11 +127,14 @@ def _stage_and_shards(arguments: argparse.Namespace) -> tuple[Any, Path | str]:
     from pvvae.vae.config import VAETrainingConfig
     from stages import extract_latents, program
 
-    _, config = program.load(path, arguments.overrides)
+    if run and arguments.config is None:
+        config = program.stored_config(run, arguments.overrides)
+    else:
+        _, config = program.load(path, arguments.overrides)
     latents = getattr(config, "latents", None)
     if isinstance(latents, str) and is_run(source := Path(path_in_run(path.parent, latents))):
         print(f"{path.parent}: learns the latents of the clips that {source} has encoded")
-        run, (_, config) = source, program.load(source / "config.yaml", [])
+        run, config = source, program.stored_config(source)
     if not isinstance(config, VAETrainingConfig | extract_latents.Config):
         raise ConfigError(
             f"{path}: has no buckets of clips; name a config that trains a VAE or extracts latents"

@@ -18,6 +18,7 @@ from pvvae import config as codec
 from pvvae.config.reading import expected_form
 from pvvae.errors import ConfigError, shown
 from pvvae.run.folder import read_config
+from pvvae.run.trust import check_stored_vae
 
 STATISTICS = "stats.json"
 HEADER = 2**16
@@ -260,4 +261,6 @@ def vae_of_latents(run: Path) -> str | PeerConfig:
             "stage extract_latents"
         )
     source = plain["vae"]
-    return source if isinstance(source, str) else codec.decode(PeerConfig, source, "vae")
+    vae = source if isinstance(source, str) else codec.decode(PeerConfig, source, "vae")
+    check_stored_vae(vae, folder=run)
+    return vae

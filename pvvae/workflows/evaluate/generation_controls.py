@@ -20,6 +20,7 @@ from pvvae.denoiser.step_zero import untrained_denoiser
 from pvvae.errors import ConfigError
 from pvvae.run.declarations import interface_of
 from pvvae.run.folder import is_run, read_config
+from pvvae.run.trust import check_stored_vae
 
 
 @torch.inference_mode()
@@ -52,6 +53,7 @@ class Controls:
         self._known, self._continued = stored.get("known", 0), stored.get("first") is not None
         device, generator = distributed.device(), open_generator(latte)
         source = codec.decode(PeerConfig, vae, "vae") if isinstance(vae, dict) else vae
+        check_stored_vae(source, folder=samples)
         backbone, scale = generator.vae(source).backbone.to(device), generator.scale
         groups, rows, columns = latent_grid(backbone, clip=size)
         denoiser = untrained_denoiser(generator).to(device)

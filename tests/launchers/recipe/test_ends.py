@@ -14,7 +14,7 @@ from launchers.recipe.ends import network_of
 from pvvae.config.codec import SHIPPED_CONFIGS
 from pvvae.config.layers import ORIGINS
 from pvvae.errors import ConfigError
-from pvvae.files import write_text
+from pvvae.files import write_json, write_text
 from pvvae.run.folder import read_config
 from stages import program
 from tests.launchers.pipelines.pipelines import TWO_STEPS, run_stages_here
@@ -62,6 +62,9 @@ def test_a_plugin_that_was_typed_for_a_given_run_is_found_from_another_folder(mo
     config = program.load(SHIPPED_CONFIGS / "tiny/vit/predictive.yaml", ["run=runs/given"])[1]
     stored = program.resolved(config) | {"plugins": [plugin.name]}
     write_text(given / "config.yaml", yaml.safe_dump(stored))
+    with pytest.raises(ValueError, match="which you have not named"):
+        network_of("runs/given")
+    write_json(given / "provenance.json", {"plugins": {plugin.name: str(plugin)}})
     assert network_of("runs/given")["plugins"] == [plugin.name]
     monkeypatch.chdir("videos")
     assert network_of(str(given))["plugins"] == [str(plugin)]
