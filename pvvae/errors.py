@@ -1,5 +1,6 @@
 """User errors: reported as one line, never as a traceback."""
 
+import re
 import reprlib
 import signal
 from collections.abc import Iterator
@@ -19,6 +20,8 @@ NO_WORKSPACE = ("unable to find an engine", "Unable to find a valid cuDNN algori
 """torch's error messages when no convolution workspace fits in memory, or when cuDNN is broken."""
 CUT = " ... "
 """The marker that replaces the middle of a shortened message."""
+PASSWORD = re.compile(r"""://(?:[^/\s:@"<]{0,200}:|(?<=http://)|(?<=https://))[^/\s"<]{1,500}@""")
+"""The user and password in an address. For a web server, a user alone is a token."""
 
 
 class ConfigError(ValueError):
@@ -88,9 +91,14 @@ def quoted(value: object, most: int = 80) -> str:
     return repr(shown(value, most)) if isinstance(value, str) else shown(value, most)
 
 
+def without_passwords(text: str) -> str:
+    """The text with the credentials in its addresses hidden."""
+    return PASSWORD.sub("://[redacted]@", text) if "@" in text else text
+
+
 def one_line(text: object, most: int = LONGEST) -> str:
-    """Escape unprintable characters, and cut out the middle of a text longer than ``most``."""
-    words = str(text)
+    """Escape unprintable characters, hide passwords, and cut a text to ``most`` in its middle."""
+    words = without_passwords(str(text))
     plain = "".join(c if c.isprintable() else _escaped(c) for c in words[: 2 * most])
     if len(words) <= most and len(plain) <= most:
         return plain

@@ -16,7 +16,7 @@ from arch.registry import file_name, load_plugin
 from pvvae import config as codec
 from pvvae.config.codec import with_defaults
 from pvvae.config.layers import Change, config_changes, found_at, typed_changes
-from pvvae.errors import ConfigError, one_line
+from pvvae.errors import PASSWORD, ConfigError, one_line
 from pvvae.run.completeness import FINISHED, lost_weights
 from pvvae.run.data_seen import value_at
 from pvvae.run.declarations import PROVENANCE, interface_of
@@ -205,12 +205,30 @@ def decode(plain: Mapping[str, Any], path: Path) -> tuple[Callable[[Any], None],
     Raises:
         ConfigError: for anything wrong with it.
     """
+    if not is_begun(Path(str(plain.get("run")))):
+        _refuse_passwords(plain)
     module = stage_module(plain, path)
     try:
         data = {key: value for key, value in _with_runs(plain).items() if key != "stage"}
         return module.run, _config(module.Config, spelled_out(data))
     except ConfigError as error:
         raise ConfigError(f"{path}: {error}") from None
+
+
+def _refuse_passwords(value: Any, key: str = "") -> None:
+    """Refuse an address with a password, since configs and commands are stored and passed on."""
+    if isinstance(value, Mapping):
+        for name, part in value.items():
+            _refuse_passwords(part, f"{key}.{name}".removeprefix("."))
+    elif isinstance(value, list | tuple):
+        for part in value:
+            _refuse_passwords(part, key)
+    elif isinstance(value, str) and PASSWORD.match(value, max(0, value.find("://"))):
+        scheme = value.partition("://")[0].rpartition(":")[2].upper()
+        raise ConfigError(
+            f"{key}: {value}: a password in an address would be stored with the run; leave it out, "
+            f"and give it to the storage's client in a variable such as FSSPEC_{scheme}_PASSWORD"
+        )
 
 
 def _with_runs(plain: Mapping[str, Any]) -> Mapping[str, Any]:

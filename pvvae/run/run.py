@@ -30,6 +30,7 @@ from arch.registry import file_name
 from pvvae import config as codec
 from pvvae import distributed, formats
 from pvvae.config.layers import ORIGINS, with_origins
+from pvvae.errors import without_passwords
 from pvvae.files import raise_if_unwritable, write_json, write_text
 from pvvae.run.completeness import FINISHED, lost_file, record_results
 from pvvae.run.data_seen import DATA_SEEN, data_named, data_seen, index_digest, value_at
@@ -267,7 +268,7 @@ class Run:
         """Record in the provenance that the run continues with a changed config."""
         path = self.folder / "provenance.json"
         known = json.loads(path.read_text()) if path.exists() else provenance()
-        line = {"command": " ".join(sys.argv), "at": _clock(), "keys": changed}
+        line = {"command": without_passwords(" ".join(sys.argv)), "at": _clock(), "keys": changed}
         if self._other and (step := newest_step(self.folder)):
             known[NEW_DATA_STEP] = step
         write_json(path, known | {"changes": [*known.get("changes", []), line]})
@@ -354,7 +355,7 @@ def provenance() -> dict[str, Any]:
     return {
         **formats.stamp(),
         **({"request": codec.encode(request)} if request else {}),
-        "command": " ".join(sys.argv),
+        "command": without_passwords(" ".join(sys.argv)),
         "commit": _commit(),
         "python": platform.python_version(),
         "packages": {name: version(name) for name in packages},

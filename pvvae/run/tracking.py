@@ -7,6 +7,7 @@ attempt: repeated steps overlap, and a rollback forks the curve.
 Trackers only hold copies. If one cannot be reached, the run says so and continues.
 """
 
+import json
 import os
 import sys
 import uuid
@@ -18,7 +19,7 @@ from pathlib import Path
 from typing import Any, Literal, Protocol
 
 from pvvae.config.reading import read_object
-from pvvae.errors import ConfigError, one_line
+from pvvae.errors import PASSWORD, ConfigError, one_line, without_passwords
 from pvvae.files import write_json, write_text
 from pvvae.run.declarations import read_provenance
 from pvvae.run.progress import say
@@ -85,6 +86,7 @@ class Tracker:
             ConfigError: for wandb's ``online`` without an account, or trackio that is not there.
         """
         self._sends_videos = config.videos
+        settings = json.loads(without_passwords(json.dumps(settings)))
         self._mirrors: list[Mirror] = [
             mirror(config, folder=folder, settings=settings)
             for mirror, wanted in ((_Wandb, config.wandb != "disabled"), (_Trackio, config.trackio))
@@ -137,7 +139,11 @@ class _Wandb:
             dir=home,
             config=settings,
             settings=wandb.Settings(
-                console="off", silent=True, finish_timeout=SENDING, finish_timeout_raises=True
+                console="off",
+                silent=True,
+                finish_timeout=SENDING,
+                finish_timeout_raises=True,
+                x_disable_meta=any(map(PASSWORD.search, sys.argv)),  # it has the command line
             ),
         )
         try:

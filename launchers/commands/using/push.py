@@ -13,7 +13,7 @@ from launchers.commands.using.export import (
     check_generator_options,
     name_frozen_encoder,
 )
-from pvvae.errors import ConfigError, shown
+from pvvae.errors import ConfigError, shown, without_passwords
 
 if TYPE_CHECKING:
     from launchers.arguments import Commands
@@ -103,7 +103,10 @@ def _push(arguments: argparse.Namespace) -> int:
     with TemporaryDirectory() as made:
         folder = Path(made)
         card, message = (_write_generator if generates else _write_vae)(arguments, folder)
+        card = without_passwords(card)
         write_text(folder / "README.md", card)
+        for path in folder.rglob("*.json"):  # they say which data the statistics are from
+            write_text(path, without_passwords(path.read_text()))
         if arguments.dry_run:
             print(card)
             for path in sorted(path for path in folder.rglob("*") if path.is_file()):

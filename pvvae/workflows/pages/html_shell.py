@@ -5,6 +5,8 @@ from dataclasses import dataclass
 from html import escape
 from pathlib import Path
 
+from pvvae.errors import without_passwords
+
 
 @dataclass(frozen=True, kw_only=True)
 class Section:
@@ -46,7 +48,7 @@ def shell(
     links = "".join(f'<a href="#{section.key}">{escape(section.head)}</a>' for section in shown)
     main = "\n".join(_section(section) for section in shown)
     small = f"<small>{escape(over)}</small>" if over else ""
-    return (
+    return without_passwords(
         f'<!DOCTYPE html>\n<html lang="en">\n<head>\n<meta charset="utf-8">\n'
         f'<meta name="viewport" content="width=device-width, initial-scale=1">\n'
         f"<title>PV-VAE: {escape(title)}</title>\n<style>\n{style}</style>\n</head>\n<body>\n"
