@@ -11,8 +11,9 @@ import os
 import re
 import shutil
 import sys
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from contextlib import contextmanager, suppress
+from itertools import takewhile
 from pathlib import Path
 
 from pvvae.errors import ConfigError
@@ -175,6 +176,33 @@ def settle_accelerator() -> None:
     if os.environ.get(VISIBLE) == "" or on_cpu():
         os.environ.setdefault(CHOSEN, "cpu")
     limit_spinning()
+
+
+def recover_devices(given: str | None, launcher_words: Sequence[str]) -> None:
+    """Use the GPUs that a ``deepspeed`` command was given, which it ignores beside its own options.
+
+    Args:
+        given: the value of VISIBLE with which that command was started.
+        launcher_words: its command line.
+
+    Raises:
+        ConfigError: if its options ask for other GPUs than those, or for more.
+    """
+    if given is None or GIVEN in os.environ:
+        return
+    allowed, slots = given.split(","), os.environ.get(VISIBLE, "").split(",")
+    options = takewhile(lambda word: not word.endswith("stages"), launcher_words)
+    names_slots = any(re.match(r"-[ie]|--(inc|exc)", word) for word in options)
+    if given not in ("", "-1"):
+        if len(slots) > len(allowed) or (names_slots and not set(slots) <= set(allowed)):
+            raise ConfigError(
+                f"{VISIBLE}={given}: the options of deepspeed ask for the GPUs {','.join(slots)}; "
+                "leave out --num_gpus, --include and --exclude, or unset the variable"
+            )
+        if names_slots:
+            return
+    os.environ[GIVEN] = given
+    settle_accelerator()
 
 
 def limit_spinning() -> None:

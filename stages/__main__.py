@@ -19,7 +19,14 @@ if __name__ == "__main__":
     restart_in_utf8()
     pin()  # before anything imports arch, which may also be a module of the user's
 
-from pvvae.accelerator import keep_freed_memory, kernel_line, on_cpu, settle_accelerator
+from pvvae.accelerator import (
+    VISIBLE,
+    keep_freed_memory,
+    kernel_line,
+    on_cpu,
+    recover_devices,
+    settle_accelerator,
+)
 from pvvae.config import read_overrides
 from pvvae.config.codec import find_config
 from pvvae.config.deepspeed_file import add_deepspeed_options, with_deepspeed_option
@@ -63,6 +70,8 @@ def main(words: Sequence[str] | None = None, *, check_first: bool = False) -> in
     if arguments.stop_file:
         os.environ[STOP_FILE_VARIABLE] = arguments.stop_file
     try:
+        if program is not None:  # its environment is still the one that it was started with
+            recover_devices(program.environ().get(VISIBLE), program.cmdline())
         _run(
             arguments.config,
             with_deepspeed_option(arguments),

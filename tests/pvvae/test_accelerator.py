@@ -16,8 +16,10 @@ from pvvae.accelerator import (
     given_devices,
     keep_freed_memory,
     kernel_line,
+    recover_devices,
     settle_accelerator,
 )
+from pvvae.errors import ConfigError
 from tests.support.processes import ROOT, run_python
 
 PAGES = """
@@ -126,3 +128,38 @@ def test_the_trim_threshold_is_only_set_after_an_mmap_threshold(limit, expected,
     monkeypatch.setattr(ctypes, "CDLL", lambda name: SimpleNamespace(mallopt=mallopt))
     keep_freed_memory()
     assert accepted == expected
+
+
+@pytest.mark.parametrize(
+    ("given", "options", "slots", "seen"),
+    [
+        ("5", "--num_gpus 1", "0", "5"),
+        ("6,4", "--num_accelerators 2", "0,1", "6,4"),
+        ("", "--num_gpus 2", "0,1", ""),
+        (None, "--num_gpus 1", "0", "0"),
+        ("4,5", "--include localhost:5", "5", "5"),
+        ("5", "--num_gpus 2", "0,1", None),
+        ("5", "--include=localhost:0", "0", None),
+    ],
+)
+def test_deepspeeds_options_never_lead_to_other_gpus(given, options, slots, seen, monkeypatch):
+    monkeypatch.setattr(os, "environ", {VISIBLE: slots, "LOCAL_RANK": "0"})
+    words = f"deepspeed {options} --module stages vae.yaml".split()
+    if seen is None:
+        with pytest.raises(ConfigError, match=f"ask for the GPUs {slots}; leave out"):
+            recover_devices(given, words)
+    else:
+        recover_devices(given, words)
+        assert os.environ[VISIBLE] == seen
+
+
+def test_a_stage_under_deepspeed_sees_the_gpu_that_the_command_was_given(tmp_path):
+    (tmp_path / "look.py").write_text(
+        f"import os\nprint('sees', os.environ['{VISIBLE}'], flush=True)\nos._exit(0)"
+    )
+    (tmp_path / "look.yaml").write_text("{stage: look, run: run, plugins: [look.py]}")
+    words = ["--num_gpus", "1", "--module", "stages", tmp_path / "look.yaml"]
+    command = [sys.executable, "-m", "deepspeed.launcher.runner", "--master_port=29817", *words]
+    env = os.environ | {VISIBLE: "5"}
+    done = subprocess.run(command, env=env, cwd=ROOT, capture_output=True, text=True, check=False)
+    assert "sees 5" in done.stdout, done.stderr
