@@ -17,6 +17,7 @@ from types import FrameType
 from launchers.arguments import BEGINS_ANEW, Parser
 from pvvae import __version__
 from pvvae.accelerator import kernel_line, settle_accelerator
+from pvvae.allocation import refuse_copies
 from pvvae.config.deepspeed_file import with_deepspeed_option
 from pvvae.errors import ConfigError, Terminated, memory_line, one_line, system_line
 
@@ -47,6 +48,8 @@ def main(words: Sequence[str] | None = None) -> int:
     try:
         arguments = parse(words)
         settle_accelerator()
+        if (words or sys.argv[1:])[0] in ("pipeline", "study"):  # they begin with other work
+            refuse_copies(os.environ)
         # A notebook sets this for its subprocesses, to a package that we may not have.
         os.environ.pop("MPLBACKEND", None)
         with _unwinding_at_signals():

@@ -11,6 +11,31 @@ from contextlib import suppress
 from pathlib import Path
 
 from pvvae.accelerator import GIVEN, VISIBLE
+from pvvae.errors import ConfigError
+
+# --- Tasks
+
+TASKS = {"SLURM_STEP_NUM_TASKS": "srun", "OMPI_COMM_WORLD_SIZE": "mpirun", "PMI_SIZE": "mpiexec"}
+"""The variables in which launchers say how many copies of a command they have started."""
+
+
+def refuse_copies(environment: Mapping[str, str]) -> None:
+    """Refuse to be one of several copies of a command that form no process group.
+
+    Raises:
+        ConfigError: in every copy, since one would train alone while the others wait or fail.
+    """
+    # Under `srun --pty`, only one task has the shell in which the command was typed.
+    if {"RANK", "WORLD_SIZE"} <= environment.keys() or "SLURM_PTY_PORT" in environment:
+        return
+    for name, launcher in TASKS.items():
+        if (count := environment.get(name, "")).isdecimal() and int(count) > 1:
+            raise ConfigError(
+                f"{launcher} has started this command as {count} tasks, which would not train "
+                "together; start one task, in which pvvae starts a process for each GPU, or use "
+                f"--slurm or torchrun for several nodes (unset {name} if each has its own run)"
+            )
+
 
 # --- GPUs
 

@@ -27,6 +27,7 @@ from pvvae.accelerator import (
     recover_devices,
     settle_accelerator,
 )
+from pvvae.allocation import refuse_copies
 from pvvae.config import read_overrides
 from pvvae.config.codec import find_config
 from pvvae.config.deepspeed_file import add_deepspeed_options, with_deepspeed_option
@@ -70,6 +71,7 @@ def main(words: Sequence[str] | None = None, *, check_first: bool = False) -> in
     if arguments.stop_file:
         os.environ[STOP_FILE_VARIABLE] = arguments.stop_file
     try:
+        refuse_copies(os.environ)
         if program is not None:  # its environment is still the one that it was started with
             recover_devices(program.environ().get(VISIBLE), program.cmdline())
         _run(

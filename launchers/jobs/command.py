@@ -20,6 +20,7 @@ from launchers.jobs.local import check_machines, explain, run_to_end
 from launchers.jobs.single import is_single, run_single
 from launchers.shipped_configs import as_typed
 from pvvae import config as codec
+from pvvae.allocation import refuse_copies
 from pvvae.config.codec import SHIPPED_CONFIGS
 from pvvae.config.layers import Change, completed, config_changes, with_origins
 from pvvae.config.overrides import dotted, write_override
@@ -135,6 +136,7 @@ class StageCommand:
         Raises:
             ConfigError: for an invalid config or number of processes.
         """
+        refuse_copies(os.environ)
         is_alone = self.hostfile is None and is_single(self.processes)
         if "torch" not in sys.modules and is_alone and not self.is_tuned:
             return run_single(self.config, self.sets, self.overrides)

@@ -18,6 +18,8 @@ from pvvae import allocation
 from pvvae.accelerator import GIVEN, VISIBLE
 from pvvae.engine import processes, start
 from pvvae.errors import ConfigError
+from stages.__main__ import main as stage_main
+from tests.support.tiny import CONFIGS
 
 pytestmark = pytest.mark.usefixtures("group")
 
@@ -165,3 +167,17 @@ def test_other_jobs_start(node, variables, options, right):
     node(variables, **options)
     start()
     assert next(cluster.infiniband(Wanted(nodes=2))).right is right
+
+
+@pytest.mark.parametrize("variable", ["SLURM_STEP_NUM_TASKS", "OMPI_COMM_WORLD_SIZE"])
+def test_every_task_of_several_refuses_before_any_work(variable, tmp_path, monkeypatch, capsys):
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setenv(variable, "2")
+    stage = str(CONFIGS / "tiny/cnn/predictive.yaml")
+    assert stage_main([stage]) == cli.main(["train", stage]) == 2
+    assert cli.main(["pipeline", str(CONFIGS / "vit/pipeline.yaml"), "size=overfit"]) == 2
+    assert cli.main(["study", str(CONFIGS / "studies/backbones.yaml"), "size=tiny"]) == 2
+    assert capsys.readouterr().err.count("has started this command as 2 tasks") == 4
+    assert list(tmp_path.iterdir()) == []
+    for group in ({"RANK": "1", "WORLD_SIZE": "2"}, {"SLURM_PTY_PORT": "1"}, {variable: "1"}):
+        allocation.refuse_copies({variable: "2"} | group)
