@@ -91,7 +91,8 @@ def _source(row: Mapping[str, Any]) -> Source:
     values: dict[str, Any] = {k: tuple(v) if isinstance(v, list) else v for k, v in row.items()}
     if member := row.get("member"):
         values["member"] = Member(member[0], Extent(*member[1]))
-    return Source(**values | {"path": Path(row["path"])})
+    values["path"] = Path(row["path"])
+    return Source(**values)
 
 
 def _state(place: Path, folders: Iterable[str]) -> str:

@@ -73,7 +73,7 @@ def _as_text(key: str, value: object) -> str:
     if not all(isinstance(part, str) for part in parts):
         kinds = "a text or a list of texts" if SETTINGS[key] else "a text"
         raise ConfigError(f"slurm.{key}: must be {kinds}, got {quoted(value)}")
-    return SETTINGS[key].join(map(os.path.expanduser, parts))
+    return SETTINGS[key].join(os.path.expanduser(str(part)) for part in parts)
 
 
 def _check_files(settings: Mapping[str, str]) -> None:

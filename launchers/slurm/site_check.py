@@ -87,7 +87,7 @@ def check_requests(
         what = f"add `{words}` to the command"
     else:
         # The offer of a GPU for each job has been tried too, so it is not repeated here.
-        untried = refusal.record | ({"with_gpu": []} if plan else {})
+        untried: dict[str, Any] = refusal.record | ({"with_gpu": []} if plan else {})
         what = usual_remedy(untried, ConfigError(refusal.said or refusal.why))
     verdict = f"not run this job ({refusal.said})" if refusal.said else "never start this job"
     parts = [f"{refusal.batch.name}: Slurm would {verdict}", refusal.why, what]

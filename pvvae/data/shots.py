@@ -62,7 +62,7 @@ class Shots:
         shots = np.flatnonzero(np.isin(self._bounds[:-1], usable))
         first, after = self._bounds[shots], self._bounds[shots + 1]
         steps = stride if fps is None else np.maximum(self.index.column("fps")[first] / fps, 1)
-        spans = np.rint((frames - 1) * steps).astype(np.int64) + 1
+        spans = np.asarray(np.rint((frames - 1) * steps) + 1, np.int64)
         lengths = self._offsets[after] - self._offsets[first]
         counts = overlapping_counts(lengths, spans=spans, step=step)
         numbers = numbered(counts)

@@ -31,7 +31,7 @@ def window_counts(index: ShardIndex, lengths: NDArray[np.int64]) -> NDArray[np.i
     """The number of clips in each sample; 1 if it is too short, or its length is unknown."""
     stored = index.column("frames")
     is_clip = (index.column("extension") == b"npy") & (stored <= LONGEST_CLIP)
-    return np.where(is_clip, 1, np.maximum(stored // lengths, 1))
+    return np.asarray(np.where(is_clip, 1, np.maximum(stored // lengths, 1)))
 
 
 def long_enough(

@@ -171,6 +171,7 @@ def denoising_losses(
         time = known_times(time, known, groups=x.shape[2])
     given = (batch.label,) if batch.text is None else (batch.label, batch.text)
     inputs = (interpolate(x, noise, time).to(dtype), time, *given)
+    inner: dict[str, Tensor]
     output, inner = denoiser(*inputs, batch) if config.feature_terms else (denoiser(*inputs), {})
     predicted = output.float()
     scored, by_group = predicted, batch.time.ndim == 2

@@ -136,7 +136,7 @@ def _whole_periods(correlation: Floats, height: int, width: int) -> tuple[tuple[
     if score[i, j] <= 0:
         return (0, 0), 0.0
     # A strong harmonic has the best score, but the whole pattern repeats at a multiple of it.
-    multiples = np.outer(ys % max(ys[i], 1) == 0, xs % xs[j] == 0)
+    multiples = np.logical_and.outer(ys % np.maximum(ys[i], 1) == 0, xs % xs[j] == 0)
     sure = np.where(multiples, power - 3 / np.sqrt(pairs / 2) * max(1 - power[i, j], 0), 0)
     enough = multiples & (power >= SHORTER_PERIOD_SHARE * max(sure.max(), power[i, j]))
     k, m = np.unravel_index(np.where(enough, pairs, 0).argmax(), pairs.shape)

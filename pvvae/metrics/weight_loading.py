@@ -459,7 +459,7 @@ def _state_dict(path: Path, *, is_script: bool, is_published: bool) -> dict[str,
     with warnings.catch_warnings(action="ignore"), said_of(""):
         if is_script:
             try:
-                script = torch.jit.load(path, map_location="cpu")  # type: ignore[no-untyped-call]
+                script = torch.jit.load(path, map_location="cpu")  # type: ignore[attr-defined]
                 return dict(script.state_dict())
             except RuntimeError as error:
                 raise ConfigError(f"{path}: torch cannot load it ({shown(str(error))})") from None

@@ -207,7 +207,7 @@ def track_ball(clip: NDArray[np.uint8]) -> BallTrack:
     colours = np.einsum("thw,thwc->tc", core, pixels) / core.sum((1, 2))[:, None]
     found, ideal = mass > 0.5, disc > 0.5
     roundness = (found & ideal).sum((1, 2)) / (found | ideal).sum((1, 2))
-    own, best = (float(np.square(one).sum() / max(one.sum(), 1e-9)) for one in (mass, disc))
+    own, best = (float(np.square(one).sum() / np.maximum(one.sum(), 1e-9)) for one in (mass, disc))
     # The same soft edge is a larger part of a smaller ball.
     softness = (1 - own / best) * radius / float(np.mean(BALL_RADIUS))
     return BallTrack(

@@ -218,7 +218,8 @@ def measure_speed(arguments: argparse.Namespace) -> dict[str, Any]:
     if max(height, width) <= arguments.tile:
         raise ConfigError("--tile: the picture is no larger than a tile")
     builds = {name: builder(name, (1, 3, *clip)) for name in arguments.models}
-    decoders, facts = {}, {}
+    decoders = {}
+    facts: dict[str, dict[str, Any]] = {}
     with torch.no_grad():
         for name, build in builds.items():
             say(f"building {name}")

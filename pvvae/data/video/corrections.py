@@ -48,7 +48,7 @@ def on_white(rgb: NDArray[np.uint8], alpha: NDArray[np.uint8]) -> NDArray[np.uin
         return rgb
     announce("transparent pixels are composited on white")
     ink = (255 - rgb).astype(np.uint16) * alpha[..., None]
-    return (255 - (ink + 127) // 255).astype(np.uint8)
+    return np.asarray(255 - (ink + 127) // 255, np.uint8)
 
 
 # --- Tone mapping of HLG and PQ (ITU-R BT.2100) to 8-bit BT.709

@@ -6,7 +6,7 @@ from collections import Counter
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass
-from typing import Any, ClassVar, NamedTuple
+from typing import Any, ClassVar, NamedTuple, cast
 
 import torch
 import torch.nn.functional as F
@@ -54,13 +54,12 @@ class FusedAttention(TorchFunctionMode):
 
 
 def _fused(q: Tensor, k: Tensor, v: Tensor, *, mask: Tensor | None) -> Tensor:
-    out: Tensor
     if mask is None:
-        out = aten._scaled_dot_product_flash_attention(q, k, v)[0]
-        return out
-    size = (q.shape[0], q.shape[1], q.shape[2], k.shape[2])
-    out = aten._scaled_dot_product_efficient_attention(q, k, v, mask.to(q).expand(size), True)[0]
-    return out
+        outputs = aten._scaled_dot_product_flash_attention(q, k, v)
+    else:
+        bias = mask.to(q).expand(q.shape[0], q.shape[1], q.shape[2], k.shape[2])
+        outputs = aten._scaled_dot_product_efficient_attention(q, k, v, bias, True)
+    return cast(Tensor, outputs[0])
 
 
 # --- Counting operators

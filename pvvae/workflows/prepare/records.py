@@ -94,7 +94,8 @@ class SourceRecord:
         clips = tuple(ClipPlace(*clip) for clip in data["clips"])
         tuples = {name: tuple(data[name]) for name in ("cuts", "looks", "stored", "reasons")}
         flaws = Flaws(**{name: tuple(value) for name, value in data.get("flaws", {}).items()})
-        return cls(**data | tuples | {"clips": clips, "flaws": flaws})
+        keys: dict[str, Any] = {**data, **tuples, "clips": clips, "flaws": flaws}
+        return cls(**keys)
 
     def to_json(self) -> dict[str, Any]:
         """The record as plain data."""

@@ -8,6 +8,7 @@ from dataclasses import dataclass, field, replace
 from fractions import Fraction
 from html import escape
 from pathlib import Path
+from typing import Any
 
 import numpy as np
 
@@ -110,10 +111,10 @@ def data_facts_of(folder: Path | str, *, name: str) -> DataFacts:
         copies = sum(len(record.clips) for record in records if record.copy_of)
         enlarged = sum(record.is_enlarged for record in records)
         flaws = flaw_lines((record.name, record.flaws) for record in records if record.used)
-        found = {"looks": looks, "copies": copies, "enlarged": enlarged}
+        found: dict[str, Any] = {"looks": looks, "copies": copies, "enlarged": enlarged}
         found["motions"] = tuple(r for r in records if r.used and r.thumbnails)
         found["flaws"] = tuple(flaws) or _sampled_flaws(index)
-        return DataFacts(**vars(facts) | found)
+        return DataFacts(**{**vars(facts), **found})
     columns = (index.column(name).tolist() for name in ("frames", "height", "width", "fps"))
     for length, height, width, fps in zip(*columns, strict=True):
         _count_one(facts, length, height, width, fps)

@@ -216,7 +216,8 @@ def read_outcome(path: Path) -> Outcome:
             name: {key: str(words[key]) for key in ("label", "unit", "better")}
             for name, words in plain.get("labels", {}).items()
         }
-        return Outcome(**plain | read | {"sweeps": sweeps, "labels": labels})
+        keys: dict[str, Any] = {**plain, **read, "sweeps": sweeps, "labels": labels}
+        return Outcome(**keys)
     except formats.NewerFormatError:
         raise
     except (ValueError, KeyError, TypeError, AttributeError) as error:

@@ -99,7 +99,7 @@ def fitted_head(
     schedule = torch.optim.lr_scheduler.CosineAnnealingLR(optimizer, config.steps)
     for step in range(config.steps):
         draw = seeding.numpy_generator(seed, "probe", step)
-        batch = [chosen[i] for i in draw.integers(0, len(chosen), config.batch)]
+        batch = [chosen[i] for i in draw.integers(0, len(chosen), config.batch).tolist()]
         features = torch.stack([samples.features(n) for n in batch]).to(device)
         truth = torch.stack([samples.truth(n) for n in batch]).to(device)
         loss = task.loss(task.answer(head(features)), truth)

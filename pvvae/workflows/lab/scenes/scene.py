@@ -383,7 +383,8 @@ def _inside(side: int, *, pitch: float, radius: float, waves: Sequence[float]) -
     """(side, side) opacity of a round shape with bulges, soft over one texel at its edge."""
     at = (np.arange(side) - (side - 1) / 2) * pitch
     x, y = at, at[:, None]
-    angle, edge = np.arctan2(y, x), 1.0
+    angle = np.arctan2(y, x)
+    edge = np.ones_like(angle)
     for i, bulges in enumerate(BULGES):
         edge = edge + BULGE * waves[2 * i] * np.cos(bulges * angle + 2 * np.pi * waves[2 * i + 1])
     inside: Values = (0.5 + (radius * edge - np.hypot(x, y)) / pitch).clip(0, 1)

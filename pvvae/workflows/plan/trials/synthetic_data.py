@@ -29,7 +29,8 @@ def from_scratch(config: object, folder: Path) -> Training:
     keys |= dict.fromkeys(("init", "branch", "validation", "tuning"))
     keys |= {"run": str(folder / "run"), "tracking": TrackingConfig()}
     if not isinstance(config, VAETrainingConfig):
-        return kind(**keys | {"early": SampleFVDConfig()})
+        keys["early"] = SampleFVDConfig()
+        return kind(**keys)
     keys["data"] = replace(config.data, held_out=None)
     keys["objective"] = replace(config.objective, gan_start=0, discriminator_warmup=0)
     return kind(**keys)

@@ -161,7 +161,7 @@ def why_degenerate(sample: SizeSample, law: PowerLaws, drawn: PowerLaws | None) 
 
 def misfits(sample: SizeSample, law: PowerLaws) -> bool:
     """Whether the law misses the sizes by more than their scatter explains."""
-    worst, spare = abs(residuals(sample, law)).max(), len(sample.sizes) - PARAMETERS
+    worst, spare = float(abs(residuals(sample, law)).max()), len(sample.sizes) - PARAMETERS
     if sample.is_repeated and spare:
         return worst > CLOSE and _chance(_unexplained(sample, law), spare, *_noise(sample)) < RARE
     return bool(worst > max(CLOSE_ALONE, SHARE_OF_FALL * np.ptp(np.log(sample.middle))))
