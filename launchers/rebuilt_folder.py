@@ -5,7 +5,6 @@ folder, and each later one describes a finished video. A repeated command so mak
 missing, however the last one ended.
 """
 
-import fcntl
 import hashlib
 import inspect
 import json
@@ -21,6 +20,7 @@ from launchers.outputs import check_output
 from pvvae import formats
 from pvvae.errors import ConfigError
 from pvvae.files import raise_if_unwritable, write_text
+from pvvae.run.locks import lock
 
 if TYPE_CHECKING:
     from torch import nn
@@ -84,7 +84,7 @@ class RebuiltFolder:
             raise_if_unwritable(error, out)
             raise
         try:
-            fcntl.flock(self._record, fcntl.LOCK_EX | fcntl.LOCK_NB)
+            lock(self._record)
         except BlockingIOError:
             self._record.close()
             raise ConfigError(

@@ -1,6 +1,5 @@
 """The rows of ``pvvae status``: how far runs are, how fast, and what went wrong."""
 
-import fcntl
 import functools
 import re
 import sys
@@ -20,6 +19,7 @@ from pvvae.files import find_below
 from pvvae.run.completeness import lost_file, lost_weights
 from pvvae.run.declarations import stage_order
 from pvvae.run.folder import NewestMetrics, is_finished, read_config, runs_below
+from pvvae.run.locks import lock
 from pvvae.run.outdated import why_outdated
 from pvvae.run.progress import PROGRESS_FILE, ItemProgress
 from pvvae.workflows.study.outcomes import is_any_complete
@@ -309,7 +309,7 @@ def is_locked(run: Path) -> bool:
     """Whether a process has the run's lock."""
     try:
         with (run / ".lock").open() as file:
-            fcntl.flock(file, fcntl.LOCK_SH | fcntl.LOCK_NB)
+            lock(file, shared=True)
     except BlockingIOError:
         return True
     except OSError:

@@ -14,5 +14,6 @@ stored run names may be executed.
 ``progress.py`` prints messages and bars, and ``tracking.py`` logs to wandb and trackio.
 ``processes.py`` has locks and stop requests, ``signals.py`` makes such a request at a signal, and
 ``origins.py`` tells a run where its settings came from.
+``locks.py`` locks files, also between nodes.
 ``group_hang.py`` ends hung runs. The training loop is in ``pvvae.training``.
 """

@@ -15,6 +15,7 @@ from typing import IO
 
 from pvvae import distributed
 from pvvae.errors import ConfigError
+from pvvae.run.locks import lock, unlock
 
 LIFELINE_VARIABLE = "PVVAE_LIFELINE"
 PATIENCE = 15.0  # seconds; ours: longer than a killed run's processes take to notice
@@ -88,7 +89,7 @@ def lock_folder(folder: Path, *, patience: float = PATIENCE) -> IO[str]:
     deadline = time.monotonic() + patience
     while True:
         try:
-            fcntl.flock(file, fcntl.LOCK_EX | fcntl.LOCK_NB)
+            lock(file)
             return file
         except BlockingIOError:
             if time.monotonic() > deadline:
@@ -105,13 +106,13 @@ def lock_folder(folder: Path, *, patience: float = PATIENCE) -> IO[str]:
             ) from None
 
 
-def unlock_folder(lock: IO[str]) -> None:
+def unlock_folder(file: IO[str]) -> None:
     """Release a lock of :func:`lock_folder`.
 
     Closing the file is not enough, because forked data loaders keep their copies of it open.
     """
-    with lock, suppress(OSError):  # a network disk may have lost the lock already
-        fcntl.flock(lock, fcntl.LOCK_UN)
+    with file, suppress(OSError):  # a network disk may have lost the lock already
+        unlock(file)
 
 
 # --- Requests to stop

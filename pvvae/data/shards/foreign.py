@@ -1,7 +1,5 @@
 """Indexing WebDataset shards that other programs made (video2dataset, img2dataset, ...)."""
 
-import errno
-import fcntl
 import io
 import json
 import os
@@ -27,6 +25,7 @@ from pvvae.data.video.timeline import read_list
 from pvvae.data.video.video import VIDEO_SUFFIXES
 from pvvae.distributed import visible_cores
 from pvvae.errors import ConfigError
+from pvvae.run.locks import lock
 from pvvae.run.processes import end_with_parent
 from pvvae.run.progress import progress, say
 
@@ -132,12 +131,10 @@ def scan_record(path: Path, *, headers: bool = False) -> Iterator[ScanRecord]:
 
 def _hold(file: IO[str], path: Path) -> None:
     try:
-        fcntl.flock(file, fcntl.LOCK_EX | fcntl.LOCK_NB)
-    except OSError as error:
-        if error.errno not in (errno.EAGAIN, errno.EACCES):
-            raise
+        lock(file)
+    except BlockingIOError:
         say(f"{path.parent}: another process is indexing its shards; waiting for that")
-        fcntl.flock(file, fcntl.LOCK_EX)
+        lock(file, wait=True)
 
 
 def _state(path: Path) -> list[int]:

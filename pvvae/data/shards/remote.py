@@ -3,7 +3,6 @@
 A user's processes on one machine share the cache.
 """
 
-import fcntl
 import hashlib
 import os
 import shutil
@@ -19,6 +18,7 @@ from pvvae.addresses import read_address
 from pvvae.data.shards.tars import Extent
 from pvvae.errors import ConfigError
 from pvvae.files import is_on, write_bytes
+from pvvae.run.locks import lock
 from pvvae.run.progress import say
 
 GIGABYTES = 50.0
@@ -63,8 +63,8 @@ class RemoteFolder:
         path = beside.with_name(name)
         if path.exists():
             return
-        with beside.with_name(".lock").open("a") as lock:
-            fcntl.flock(lock, fcntl.LOCK_EX)
+        with beside.with_name(".lock").open("a") as file:
+            lock(file, wait=True)
             if path.exists():
                 return
             data = read_address(f"{self.url}/{name}")

@@ -1,6 +1,5 @@
 """How several commands prepare one folder at the same time: locks, and shared headers."""
 
-import fcntl
 import hashlib
 import json
 import os
@@ -15,6 +14,7 @@ from typing import IO, Any
 from pvvae.data.video.timeline import Listing
 from pvvae.errors import ConfigError
 from pvvae.files import write_text
+from pvvae.run.locks import lock, unlock
 from pvvae.run.progress import say, tracked
 from pvvae.workflows.prepare.headers import AT_ONCE, Header, SourcesFrom, header_jobs, read_job
 from pvvae.workflows.prepare.settings import PackSettings
@@ -35,14 +35,16 @@ def folder_lock(out: Path, *, shared: bool = False) -> Iterator[None]:
     folder that is read-only or has no locks is used without.
     """
     made = [path for path in (out, *out.parents) if not os.path.lexists(path)]
-    file = _acquire(out / LOCK, fcntl.LOCK_SH if shared else fcntl.LOCK_EX)
+    file = _acquire(out / LOCK, shared=shared)
     try:
         yield
     finally:
         with suppress(OSError):  # another command holds it too, or the folder has contents
             if file is not None:
                 with file:
-                    fcntl.flock(file, fcntl.LOCK_EX | fcntl.LOCK_NB)
+                    if shared:
+                        unlock(file)  # or two that end at once would block each other
+                        lock(file)
                     if _is_at(file, out / LOCK):
                         (out / LOCK).unlink()
             for path in made:
@@ -55,7 +57,7 @@ def unit_lock(path: Path, *, wait: bool) -> Iterator[bool]:
     with path.open("a") as file:
         is_free = True
         try:
-            fcntl.flock(file, fcntl.LOCK_EX | (0 if wait else fcntl.LOCK_NB))
+            lock(file, wait=wait)
         except BlockingIOError:
             is_free = False
         except OSError:
@@ -63,7 +65,7 @@ def unit_lock(path: Path, *, wait: bool) -> Iterator[bool]:
         yield is_free
 
 
-def _acquire(path: Path, mode: int) -> IO[str] | None:
+def _acquire(path: Path, *, shared: bool) -> IO[str] | None:
     while True:
         try:
             path.parent.mkdir(parents=True, exist_ok=True)
@@ -72,10 +74,10 @@ def _acquire(path: Path, mode: int) -> IO[str] | None:
             return None
         try:
             try:
-                fcntl.flock(file, mode | fcntl.LOCK_NB)
+                lock(file, shared=shared)
             except BlockingIOError:
                 say(f"{path.parent}: another command is preparing it; waiting for that")
-                fcntl.flock(file, mode)
+                lock(file, shared=shared, wait=True)
         except OSError:
             file.close()
             path.unlink(missing_ok=True)

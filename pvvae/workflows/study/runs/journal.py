@@ -5,7 +5,6 @@ at Slurm's time limit. A killed attempt has only the first, and a truncated line
 several machines append to the file under a lock, if the file system supports locks.
 """
 
-import fcntl
 import json
 import os
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
@@ -16,6 +15,7 @@ from typing import IO, Any
 
 from pvvae import formats
 from pvvae.files import raise_if_unwritable
+from pvvae.run.locks import lock
 
 JOURNAL = "journal.jsonl"
 BEGAN = "began"
@@ -88,7 +88,7 @@ class Journal:
             self._path.parent.mkdir(parents=True, exist_ok=True)
             with self._path.open("ab+") as file:
                 with suppress(OSError):  # some network disks have no locks
-                    fcntl.flock(file, fcntl.LOCK_EX)
+                    lock(file, wait=True)
                 text = json.dumps({**line, **formats.stamp()}) + "\n"
                 file.write(("" if _whole(file) else "\n").encode() + text.encode())
         except OSError as error:
