@@ -7,6 +7,7 @@ uses and no others.
 import functools
 import importlib
 import importlib.util
+import inspect
 import pkgutil
 import re
 import sys
@@ -54,9 +55,34 @@ def register[ConfigClassT: type[Any]](
             raise ValueError(f"{family.__name__} {name!r} is already in {taken.__module__}")
         (_shipped if is_shipped else _members).setdefault(family, {})[name] = config
         config.name = name
+        if not is_shipped and inspect.isfunction(inspect.getattr_static(config, "build", None)):
+            config.build = _also_on_meta(config.build)
         return config
 
     return add
+
+
+def _also_on_meta(build: Callable[..., Any]) -> Callable[..., Any]:
+    """Let a user's network be built on the meta device, even if its constructor reads tensors.
+
+    Checks and plans build networks there, where tensors have no values. One that needs values, such
+    as rates from ``torch.linspace``, is built on the CPU and then gives its memory back.
+    """
+
+    @functools.wraps(build)
+    def built(*arguments: Any, **named: Any) -> Any:
+        import torch
+
+        try:
+            return build(*arguments, **named)
+        except (RuntimeError, TypeError) as error:
+            if torch.get_default_device().type != "meta" or "meta" not in str(error).lower():
+                raise
+        with torch.device("cpu"), torch.random.fork_rng(devices=[]):
+            network = build(*arguments, **named)
+        return network.to("meta") if isinstance(network, torch.nn.Module) else network
+
+    return built
 
 
 def _is_same_source(one: type[Any], other: type[Any]) -> bool:

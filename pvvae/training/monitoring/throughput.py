@@ -11,6 +11,8 @@ from typing import NamedTuple
 import torch
 
 from pvvae import distributed
+from pvvae.errors import shown
+from pvvae.run.progress import say
 from pvvae.training.monitoring.gpus import DEVICES, VARIANT_WORDS
 
 # --- Time and memory
@@ -172,7 +174,13 @@ class Work:
     def take(self) -> float:
         """FLOPs since the last call; 0 where nothing is counted."""
         done, self._done = self._done, Counter()
-        return sum(number * self._flops(micro_batch) for micro_batch, number in done.items())
+        try:
+            return sum(number * self._flops(micro_batch) for micro_batch, number in done.items())
+        except Exception as error:  # a user's network may raise anything, and it trains well
+            self._count = None
+            why = shown(f"{type(error).__name__}: {error}", 400)
+            say(f"this run's FLOPs are not logged: {why}")
+            return 0.0
 
     def _flops(self, micro_batch: MicroBatchWork) -> float:
         if micro_batch not in self._known:

@@ -2,11 +2,12 @@
 
 import functools
 import math
+import re
 from collections import Counter
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass
-from typing import Any, ClassVar, NamedTuple, cast
+from typing import Any, ClassVar, NamedTuple
 
 import torch
 import torch.nn.functional as F
@@ -16,6 +17,7 @@ from torch.overrides import TorchFunctionMode
 from torch.utils._pytree import tree_leaves
 from torch.utils.flop_counter import flop_registry
 
+from pvvae.errors import ConfigError, shown
 from pvvae.workflows.plan.floors import Operator, fused_norms
 from pvvae.workflows.plan.storages import LiveStorages, SavedActivations
 
@@ -39,6 +41,9 @@ class FusedAttention(TorchFunctionMode):
     On meta tensors, torch would use its textbook attention, which stores every logit. Training uses
     flash attention without a mask, and the memory-efficient kernel with one. Both save queries,
     keys, values, the output and one number per row, and torch knows their shapes and FLOPs.
+
+    Meta tensors have no values for a network's checks to read. So ``all()`` counts as true, and
+    every other value as zero or false, as ``isnan().any()`` is in a healthy run.
     """
 
     def __torch_function__(
@@ -48,18 +53,50 @@ class FusedAttention(TorchFunctionMode):
         args: tuple[Any, ...] = (),
         kwargs: dict[str, Any] | None = None,
     ) -> Any:
-        if func is F.scaled_dot_product_attention and args[0].is_meta:
-            return _fused(*args[:3], mask=(kwargs or {}).get("attn_mask"))
-        return func(*args, **(kwargs or {}))
+        kwargs = kwargs or {}
+        if func is F.scaled_dot_product_attention:
+            given = dict(zip(("query", "key", "value", "attn_mask"), args, strict=False)) | kwargs
+            if given["query"].is_meta:
+                q, k, v = given["query"], given["key"], given["value"]
+                return _fused(q, k, v, mask=given.get("attn_mask"))
+        if func in READS and args[0].is_meta and args[0].numel() == 1:
+            kind = READS[func] or (float if args[0].is_floating_point() else int)
+            return kind(_is_true(args[0]))
+        if func in (torch.allclose, Tensor.allclose) and args and args[0].is_meta:
+            return True
+        out = func(*args, **kwargs)
+        if func in (torch.all, Tensor.all) and out.is_meta:
+            out.is_assumed = True
+        elif func in (torch.logical_not, Tensor.__invert__) and out.is_meta and out.ndim == 0:
+            out.is_assumed = not (args and _is_true(args[0]))
+        return out
+
+
+READS: dict[Any, type | None] = {Tensor.__bool__: bool, Tensor.__float__: float, Tensor.item: None}
+"""The ways in which networks read one value to check or log it, with the type that each gives."""
+
+
+def _is_true(x: Tensor) -> bool:
+    return bool(vars(x).get("is_assumed"))
 
 
 def _fused(q: Tensor, k: Tensor, v: Tensor, *, mask: Tensor | None) -> Tensor:
-    if mask is None:
-        outputs = aten._scaled_dot_product_flash_attention(q, k, v)
-    else:
-        bias = mask.to(q).expand(q.shape[0], q.shape[1], q.shape[2], k.shape[2])
-        outputs = aten._scaled_dot_product_efficient_attention(q, k, v, bias, True)
-    return cast(Tensor, outputs[0])
+    out: Tensor
+    if q.ndim != 4:  # the kernels take (batch, heads, tokens, channels)
+        shape = (*q.shape[:-1], v.shape[-1])
+        if mask is not None:
+            mask = mask.new_empty(q.shape[-2], k.shape[-2])
+        q, k, v = (x.expand(*shape[:-2], -1, -1).reshape(-1, 1, *x.shape[-2:]) for x in (q, k, v))
+        return _fused(q, k, v, mask=mask).reshape(shape)
+    if k.shape[:2] != q.shape[:2]:  # several heads or clips share their keys
+        k, v = (x.repeat(q.shape[0] // x.shape[0], q.shape[1] // x.shape[1], 1, 1) for x in (k, v))
+    if mask is None and v.shape[-1] == q.shape[-1]:
+        out = aten._scaled_dot_product_flash_attention(q, k, v)[0]
+        return out
+    size = (q.shape[0], q.shape[1], q.shape[2], k.shape[2])
+    bias = None if mask is None else mask.to(q).expand(size)
+    out = aten._scaled_dot_product_efficient_attention(q, k, v, bias, True)[0]
+    return out
 
 
 # --- Counting operators
@@ -250,7 +287,7 @@ def flops_in(operators: Counter[Operator]) -> int:
 def operators_of(phases: Phases) -> dict[str, Counter[Operator]]:
     """The kernels of each phase."""
     found = {}
-    with KnownShapes() as known, FusedAttention(), fused_norms(), _torch_linear():
+    with KnownShapes() as known, FusedAttention(), fused_norms(), _torch_linear(), _on_meta():
         for name in phases():
             found[name], known.operators = known.operators, Counter()
     return found
@@ -263,12 +300,32 @@ def memory_of(phases: Phases, networks: list[nn.Module]) -> MemoryPlan:
     trained = [t for t in tensors if t.requires_grad]
     hooks = [t.register_post_accumulate_grad_hook(_let_go) for t in trained]  # type: ignore[no-untyped-call]
     held = 0
-    with KnownShapes(tensors) as known, FusedAttention(), _torch_linear(), saved.counting():
+    with (
+        KnownShapes(tensors) as known,
+        FusedAttention(),
+        _torch_linear(),
+        saved.counting(),
+        _on_meta(),
+    ):
         for name in phases():
             held = saved.bytes if name == "forward" else held
     for hook in hooks:
         hook.remove()
     return MemoryPlan(saved=held, peak=known.peak, flops=known.flops)
+
+
+@contextmanager
+def _on_meta() -> Iterator[None]:
+    """Turn torch's errors about missing values into a ConfigError."""
+    try:
+        yield
+    except (RuntimeError, TypeError) as error:
+        if not re.search(r"\bmeta\b|data.dependent", str(error), re.IGNORECASE):
+            raise
+        raise ConfigError(
+            "the network's work depends on its tensors' values, so it cannot be planned or counted "
+            f"({shown(error, 200)}); skip that code where a tensor `is_meta`"
+        ) from None
 
 
 @contextmanager
