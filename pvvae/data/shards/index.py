@@ -113,9 +113,9 @@ class ShardIndex:
             if (folder / name).exists():
                 raise ConfigError(f"{folder}: {what}")
         if (folder / RECORDS).exists() and not (folder / PACKED_INDEX).exists():
-            say(
-                f"{folder / PACKED_INDEX}: missing, so all clips in the tars are used, even copies "
-                "of held-out videos; to restore it, repeat the command that made the folder"
+            raise ConfigError(
+                f"{folder / PACKED_INDEX}: missing, and the tars may hold copies of held-out "
+                "videos that it left out; to restore it, repeat the command that made the folder"
             )
         return cls(folder, foreign_index(folder, headers=headers))
 

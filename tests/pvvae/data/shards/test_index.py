@@ -90,10 +90,11 @@ def test_our_shards_are_read_by_webdataset(dataset, tmp_path):
     assert theirs[0]["json"]["label"] == "cats"
 
 
-def test_our_shards_without_their_index_are_still_usable(dataset, tmp_path):
+def test_our_tars_alone_are_still_usable(dataset, tmp_path):
     pack(dataset, tmp_path / "out", short_side=32, shards=2)
     packed = ShardIndex.open(tmp_path / "out")
-    (tmp_path / "out" / "index.json").unlink()
+    for name in ("index.json", "sources.jsonl"):
+        (tmp_path / "out" / name).unlink()
     scanned = ShardIndex.open(tmp_path / "out")
     assert scanned.classes == packed.classes
     for name in ("key", "label", "offset", "size", "frames", "height", "width", "source"):
@@ -281,6 +282,7 @@ def test_an_index_that_cannot_be_read_is_an_error(dataset, tmp_path, name, chang
     pack(dataset, folder, short_side=32, shards=2)
     if name != "index.json":
         (folder / "index.json").unlink()
+        (folder / "sources.jsonl").unlink()
         ShardIndex.open(folder)
     (folder / name).write_bytes(change((folder / name).read_bytes()))
     with pytest.raises(ConfigError, match=rf"^{folder / name}: [^\n]+; copy .* make it again$"):

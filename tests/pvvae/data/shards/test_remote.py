@@ -197,6 +197,7 @@ def test_what_another_file_of_the_same_name_had_is_not_read(server, tmp_path):
 def test_an_index_of_others_beside_ours_is_passed_over(shards, server, tmp_path):
     server.folder = shutil.copytree(shards / "train", tmp_path / "theirs")
     (server.folder / "index.json").unlink()
+    (server.folder / "sources.jsonl").unlink(missing_ok=True)
     here = ShardIndex.open(server.folder)
     (server.folder / "index.json").write_text('{"wids_version": 1}')
     assert len(ShardIndex.open(url(server))) == len(here) > 0

@@ -152,3 +152,12 @@ def test_a_split_shares_out_whole_videos_and_leaves_neither_side_empty(shards, t
     assert sorted(keys(sides[0]) + keys(sides[1])) == sorted(keys(shards))
     with pytest.raises(ConfigError, match="has one video, and a split needs two"):
         split_shards(sides[1], tmp_path / "again", fraction=Fraction(1, 2), seed=0, videos=True)
+
+
+def test_a_packed_folder_without_its_index_is_refused_until_it_is_restored(shards, dataset):
+    before = keys(shards)
+    (shards / "index.json").unlink()
+    with pytest.raises(ConfigError, match=r"index\.json: missing.*repeat the command"):
+        ShardIndex.open(shards)
+    pack(dataset, shards, short_side=32, shards=3)
+    assert keys(shards) == before

@@ -105,12 +105,12 @@ def test_lost_records_are_named_with_a_remedy_that_keeps_the_split(side, dataset
     assert files(out) == whole
 
 
-def test_a_lost_index_does_not_let_other_settings_in(dataset, tmp_path, capsys):
+def test_a_lost_index_does_not_let_other_settings_in(dataset, tmp_path):
     pack(dataset, tmp_path / "out", **SMALL)
     whole = files(tmp_path / "out")
     (tmp_path / "out/index.json").unlink()
-    ShardIndex.open(tmp_path / "out")
-    assert "index.json: missing" in "".join(capsys.readouterr())
+    with pytest.raises(ConfigError, match=r"index\.json: missing"):
+        ShardIndex.open(tmp_path / "out")
     with pytest.raises(ConfigError, match=r"holds another pack \(stride: 1 != 2\)"):
         pack(dataset, tmp_path / "out", **SMALL, stride=2)
     pack(dataset, tmp_path / "out", **SMALL)
