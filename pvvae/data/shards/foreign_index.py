@@ -84,7 +84,7 @@ def _scanned(folder: Path, record: ScanRecord) -> Contents:
     from pvvae.data.shards.foreign import scan_foreign  # most readers find an index
 
     path = folder / FOREIGN_INDEX
-    if record.headers and not record.is_kept:
+    if record.headers and not record.is_kept and folder.is_dir():
         raise ConfigError(
             f"{folder}: cannot be written, or has no file locks; headers take too long to be read "
             "each time, so see to that first"

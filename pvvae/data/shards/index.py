@@ -5,6 +5,8 @@ a pure plan over numbers, exact for any number of processes; WebDataset's stream
 """
 
 import json
+import os
+import re
 from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import replace
@@ -88,6 +90,7 @@ class ShardIndex:
             ConfigError: if there are no shards, they are not the ones that were indexed, or the
                 index is there and cannot be read: what it left out would come back unnoticed.
         """
+        _refuse_pattern(str(folder))
         if is_remote(folder):
             if headers:
                 raise ConfigError(f"{folder}: headers are read where the tars are on disk")
@@ -264,6 +267,17 @@ class ShardIndex:
                 f"{self.name(i)}: damaged since it was packed (its bytes have another digest than "
                 "the index says); copy the tar again, or delete it and pack it again"
             )
+
+
+def _refuse_pattern(name: str) -> None:
+    """Refuse a pattern of shards or a single tar, which WebDataset takes in place of a folder."""
+    if re.search(r"\{.*(\.\.|,).*\}|\*|\.tar$", name) and not os.path.isdir(name):
+        links = f"mkdir DIR && ln -sr {name} DIR"
+        how = "" if is_remote(name) else f", as with `{links}` in bash"
+        raise ConfigError(
+            f"{name}: is no folder; patterns and single tars are not taken, so give the training "
+            f"and the held-out tars a folder each{how}"
+        )
 
 
 def _open_remote(remote: RemoteFolder) -> ShardIndex:

@@ -161,3 +161,12 @@ def test_a_packed_folder_without_its_index_is_refused_until_it_is_restored(shard
         ShardIndex.open(shards)
     pack(dataset, shards, short_side=32, shards=3)
     assert keys(shards) == before
+
+
+@pytest.mark.parametrize("headers", [False, True])
+def test_what_is_no_folder_says_so_and_how_to_make_one(shards, headers):
+    for name in ("train-{00000..00002}.tar", "*.tar", next(shards.glob("*.tar")).name):
+        with pytest.raises(ConfigError, match=r"patterns and single tars are not taken.*ln -sr"):
+            ShardIndex.open(shards / name, headers=headers)
+    with pytest.raises(ConfigError, match="no such folder"):
+        ShardIndex.open(shards / "mistyped", headers=headers)
