@@ -248,4 +248,4 @@ def _before_preparing(recipe: Recipe) -> tuple[int, int]:
 
 
 def _prepared_videos(recipe: Recipe) -> int:
-    return len(np.unique(ShardIndex.open(str(recipe.train), cut=True).column("source")))
+    return len(np.unique(ShardIndex.open(str(recipe.train), cut=True).videos()))

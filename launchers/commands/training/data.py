@@ -241,7 +241,7 @@ def _contents(index: ShardIndex) -> list[str]:
         )
     }
     lines = [
-        f"{index.where}: {len(index)} clips of {len(np.unique(index.column('source')))} videos "
+        f"{index.where}: {len(index)} clips of {len(np.unique(index.videos()))} videos "
         f"and images in {index.num_shards} shards, {size / 1e6:.1f} MB",
         f"  clips (width x height): {', '.join(sorted(sizes))}",
     ]

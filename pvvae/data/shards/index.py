@@ -7,6 +7,7 @@ a pure plan over numbers, exact for any number of processes; WebDataset's stream
 import json
 import os
 import re
+from collections import Counter
 from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import replace
@@ -45,6 +46,8 @@ RECORDS = "sources.jsonl"
 """The packing log beside the index: a line for each work unit's tars, then one per source."""
 SUBSET = "subset.json"
 """Records how a subset was taken. Its index has the same facts under ``settings``."""
+BY_CONTENT = re.compile(rb"([0-9a-f]{12,})-\d{7}")
+"""The key of a packed clip: a digest of its video, and its first frame."""
 BALL = "ball"
 """The extension of a sample that holds the numbers of a bouncing ball, and no pixels."""
 UNFINISHED = {
@@ -153,6 +156,35 @@ class ShardIndex:
     def column(self, name: str) -> NDArray[Any]:
         """A field of :class:`Sample` for all samples; text is UTF-8 bytes."""
         return self._contents.columns[name]
+
+    def videos(self) -> NDArray[np.bytes_]:
+        """A name for each sample's source video, which different videos never share.
+
+        That is the column ``source``, unless joined folders or the tars of another program use one
+        name for several videos. Each of those then has what tells it apart after its name.
+        """
+        sources, keys = self.column("source"), self.column("key")
+        numbers, firsts = np.unique(self.column("shard"), return_index=True)
+        tar_names = {number: os.fsencode(self.shards[number].name) for number in numbers.tolist()}
+        parts = {
+            number: _joined_part(name, key)
+            for (number, name), key in zip(tar_names.items(), keys[firsts].tolist(), strict=True)
+        }
+        if not any(parts.values()) and not (sources == keys).any():
+            return sources
+        places: list[tuple[bytes, bytes]] = []
+        marks: dict[tuple[bytes, bytes], bytes] = {}
+        columns = (self.column(name).tolist() for name in ("source", "key", "shard", "size"))
+        for name, key, shard, size in zip(*columns, strict=True):
+            own, tar = (one.removeprefix(parts[shard]) for one in (key, tar_names[shard]))
+            # A sample that names no source is a video of its own, and other tars may have its key.
+            place = name, tar_names[shard] if own == name else parts[shard]
+            # A folder that was joined twice has the same marks, and so adds no videos.
+            mark = content[1] if (content := BY_CONTENT.fullmatch(own)) else b"%s %d" % (tar, size)
+            marks[place] = min(mark, marks.get(place, mark))
+            places.append(place)
+        shared = Counter(name for name, _ in {(name, mark) for (name, _), mark in marks.items()})
+        return np.array([at[0] + (b" " + marks[at]) * (shared[at[0]] > 1) for at in places], "S")
 
     def least(self, name: str) -> int:
         """The smallest positive value of a column, if the index stores it; otherwise 0."""
@@ -267,6 +299,14 @@ class ShardIndex:
                 f"{self.name(i)}: damaged since it was packed (its bytes have another digest than "
                 "the index says); copy the tar again, or delete it and pack it again"
             )
+
+
+def _joined_part(tar: bytes, key: bytes) -> bytes:
+    """The numbers that ``pvvae data join`` has put before a tar's name and its keys, if any."""
+    part = b""
+    while (more := re.match(rb"\d{2,}-", tar[len(part) :])) and key.startswith(part + more[0]):
+        part += more[0]
+    return part
 
 
 def _refuse_pattern(name: str) -> None:

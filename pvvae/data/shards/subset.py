@@ -72,7 +72,7 @@ def fraction_of(source: Path, count: int, *, videos: bool = False) -> Fraction:
         ConfigError: for no shards, or if they hold fewer.
     """
     index = ShardIndex.open(source)
-    total = len(np.unique(index.column("source"))) if videos else len(index)
+    total = len(np.unique(index.videos())) if videos else len(index)
     if count > total:
         unit = "videos" if videos else "samples"
         raise ConfigError(f"--count: {source} has only {total:,} {unit}; ask for at most as many")
@@ -97,7 +97,7 @@ def make_subset(
         raise ConfigError(f"{out}: is the source; choose another folder for the subset")
     keys = index.column("key")
     if videos:
-        names, video = np.unique(index.column("source"), return_inverse=True)
+        names, video = np.unique(index.videos(), return_inverse=True)
         taken = lowest(names, fraction=fraction, seed=seed, unit="videos")
         chosen = np.flatnonzero(np.isin(video, taken)).astype(np.int64)
     else:
@@ -116,7 +116,7 @@ def split_shards(
         ConfigError: as :func:`make_subset` does, and if there is only one to share out.
     """
     index, unit = ShardIndex.open(source), "video" if videos else "sample"
-    names, owner = np.unique(index.column("source" if videos else "key"), return_inverse=True)
+    names, owner = np.unique(index.videos() if videos else index.column("key"), return_inverse=True)
     if not 0 < fraction < 1:
         raise ConfigError(f"--fraction: must be above 0 and below 1 with --split, got {fraction}")
     if len(names) < 2:
@@ -176,7 +176,7 @@ def is_current(out: Path, known: dict[str, Any] | None, contents: Contents) -> b
 def subset_videos(index: ShardIndex) -> int | None:
     """The number of source videos in a subset; None for other shards, which may be too many."""
     is_subset = Path(index.where, SUBSET).is_file()
-    return len(np.unique(index.column("source"))) if is_subset else None
+    return len(np.unique(index.videos())) if is_subset else None
 
 
 def lowest(

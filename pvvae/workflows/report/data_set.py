@@ -95,7 +95,7 @@ def data_facts_of(folder: Path | str, *, name: str) -> DataFacts:
     facts = DataFacts(
         name=name,
         index=index,
-        sources=len(np.unique(index.column("source"))),
+        sources=len(np.unique(index.videos())),
         seconds=float(seconds.sum()),
     )
     for every, count in zip(*np.unique(index.column("key_every"), return_counts=True), strict=True):

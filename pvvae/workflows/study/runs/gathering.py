@@ -66,7 +66,7 @@ def _count(shards: str, _digest: str) -> float:
     """Count the source videos of some shards. ``_digest`` renews the cache when they change."""
     from pvvae.data.shards.index import ShardIndex
 
-    return float(len(set(ShardIndex.open(shards, cut=True).column("source").tolist())))
+    return float(len(set(ShardIndex.open(shards, cut=True).videos().tolist())))
 
 
 RESULTS = "results.json"
