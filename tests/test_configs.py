@@ -83,7 +83,7 @@ def test_the_runs_that_a_config_starts_from_are_those_of_other_configs(name: str
     assert ours <= made
 
 
-@pytest.mark.parametrize("folder", ["", "tiny/", "quickstart/"])
+@pytest.mark.parametrize("folder", ["", "tiny/"])
 @pytest.mark.parametrize("backbone", BACKBONES)
 def test_every_stage_of_both_backbones_is_there_at_both_sizes(folder: str, backbone: str) -> None:
     stages = {Path(n).stem for n in NAMES if n.startswith(f"{folder}{backbone}/")}

@@ -14,7 +14,6 @@ from launchers import cli
 from launchers.commands.training.configs import FEATURED
 from launchers.jobs.command import StageCommand
 from launchers.pipelines.pipeline import read_pipeline
-from launchers.shipped_configs import successor
 from pvvae import config as codec
 from pvvae.errors import ConfigError
 from pvvae.pretrained.box import open_box, shipped_folders
@@ -136,7 +135,7 @@ def test_examples_name_only_current_configs_models_and_folders_that_are_made() -
     for prog in PARSERS:
         made = {*ways, sized.folder}
         for words in examples(prog):
-            # --after is an option of the demo for the superseded quickstart alone.
+            # The demo's --after names runs that no shipped config makes.
             if "--after" in words or parse_error(words):
                 continue
             made.add(Path(vars(cli.parse(words)).get("out") or "."))
@@ -144,8 +143,7 @@ def test_examples_name_only_current_configs_models_and_folders_that_are_made() -
                 if word.startswith(("runs/", "data/", "scenes")) and word != words[1]:
                     known = Path(word) in made
                 elif word.startswith("configs/"):
-                    files = list(ROOT.glob(word))
-                    known = bool(files) and not any(map(successor, files))
+                    known = any(ROOT.glob(word))
                 elif word.startswith("box:"):
                     known = word.removeprefix("box:") in (*lapped.vaes, *lapped.lattes)
                 else:

@@ -27,7 +27,6 @@ GPUS = {
     "wan2.2_predictive": "4090",
 }
 """The GPU with least memory that each config promises to fit."""
-NO_GPU = {"cpu", "box", "latents", "latte"}
 MANUAL = (CONFIGS.parent / "docs/training.md").read_text()
 TIMED = re.findall(
     r"^\| `([\w.]+)\.yaml` \|.*\| (\S+) hours \((?:RTX )?(\w+)\) \| (\S+) hours \|$", MANUAL, re.M
@@ -37,9 +36,9 @@ PARTS = {"data", "small"}
 """Files that others extend."""
 
 
-def test_every_config_promises_a_gpu_or_none() -> None:
+def test_every_config_promises_a_gpu() -> None:
     there = {path.stem for path in (CONFIGS / "own").glob("*.yaml")}
-    assert there == set(GPUS) | NO_GPU | PARTS
+    assert there == set(GPUS) | PARTS
 
 
 @pytest.mark.parametrize("name", GPUS)

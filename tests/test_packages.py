@@ -168,7 +168,7 @@ def test_the_launcher_of_one_process_imports_no_torch(tmp_path):
     code = (
         "import sys; from launchers import cli; from launchers.jobs import single; "
         "single.run_command = lambda line: 0; "
-        "print(cli.main('train configs/own/cpu.yaml --processes 1'.split()), "
+        "print(cli.main('train configs/lapped/cpu/cnn.yaml --processes 1'.split()), "
         "'torch' in sys.modules)"
     )
     assert give(tmp_path, sys.executable, "-c", code) == "0 False\n"

@@ -21,7 +21,7 @@ STUDIES = {
     "scaling": "scaling.yaml",
     "scaling_law": "scaling_law.yaml videos=data/droid_128 size=tiny",
 }
-"""By folder in the archive, its file in configs/studies and its variables."""
+"""By folder in the archive, its file in a folder ``studies`` and its variables."""
 
 
 def unpack_outcomes(folder: Path, *names: str) -> Path:

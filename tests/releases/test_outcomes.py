@@ -12,6 +12,7 @@ from pvvae.workflows.study.runs.gathering import stale_cells
 from tests.releases.outcomes import STUDIES, unpack_outcomes
 from tests.support.processes import ROOT
 from tests.support.stored_pages import changes
+from tests.support.tiny import study_file
 
 FINDINGS = {
     "attention": "-4% [-10, 1]",
@@ -58,9 +59,9 @@ def stored(tmp_path_factory):
 @pytest.mark.parametrize("name", STUDIES)
 def test_a_page_is_made_from_a_releases_outcomes(name, stored, tmp_path, monkeypatch):
     monkeypatch.chdir(ROOT)
-    words = f"configs/studies/{STUDIES[name]}".split()
+    file, *words = STUDIES[name].split()
     place = [f"folder={stored / name}", "--report", "--out", str(tmp_path)]
-    assert cli.main(["study", *words, *place]) == 0
+    assert cli.main(["study", str(study_file(file)), *words, *place]) == 0
     page = (tmp_path / "study.md").read_text()
     finished, planned = re.search(r"(\d+) of (\d+) runs", page).groups()
     assert int(finished) == len(read_outcomes(stored / name))

@@ -9,6 +9,14 @@ from pvvae import config as codec
 from pvvae.model import PredictiveVAE
 
 CONFIGS = Path(__file__).resolve().parents[2] / "configs"
+TEST_CONFIGS = CONFIGS.parent / "tests/configs"
+"""Toy studies, and the studies whose outcomes earlier releases stored."""
+
+
+def study_file(name: str) -> Path:
+    """A study by its path in a folder ``studies``: one of the tests, or else a shipped one."""
+    path = TEST_CONFIGS / "studies" / name
+    return path if path.is_file() else CONFIGS / "studies" / name
 
 
 def fragments(what: str) -> list[Path]:

@@ -20,4 +20,4 @@ commands:
   - pvvae train configs/lapped/quickstart/generate.yaml run=runs/lapped_quickstart/vit/samples latte=runs/lapped_quickstart/vit/latte vae=runs/lapped_quickstart/vit/decoder_finetune nearest=data/lapped_quickstart/train
   - pvvae train configs/lapped/quickstart/evaluate_reconstruction.yaml run=runs/lapped_quickstart/vit/evaluate_reconstruction vae=runs/lapped_quickstart/vit/decoder_finetune predictor=runs/lapped_quickstart/vit/predictive
   - pvvae train configs/lapped/quickstart/evaluate_generation.yaml run=runs/lapped_quickstart/vit/evaluate_generation samples=runs/lapped_quickstart/vit/samples
-  - pvvae report runs/lapped_quickstart --out report/quickstart --overwrite   # configs/quickstart.yaml writes to the same folder
+  - pvvae report runs/lapped_quickstart --out report/quickstart --overwrite   # replaces the page of an earlier quickstart

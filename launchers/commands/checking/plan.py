@@ -33,7 +33,7 @@ EXAMPLE = """\
 examples:
   pvvae plan configs/cnn/predictive.yaml
   pvvae plan configs/vit/predictive.yaml --nodes 1 --gpus 8 --device h200 engine.zero_stage=1
-  pvvae plan configs/lapped/gpu.yaml --nodes 1 --gpus 1 --device 4090
+  pvvae plan configs/own/24gb.yaml --nodes 1 --gpus 1 --device 4090
   pvvae plan configs/cnn/latte.yaml --nodes 16 --fabric 4x200G
   pvvae plan configs/vit/predictive.yaml --cpus 40 --hyperthreads
   pvvae plan configs/cnn/latte.yaml --json

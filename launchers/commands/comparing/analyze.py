@@ -58,7 +58,7 @@ and writes it with --json, which `pvvae analyze predictors --paths` reads.
 """
 PREDICTORS = """\
 examples:
-  pvvae analyze predictors configs/studies/tiny/table4.yaml
+  pvvae analyze predictors configs/studies/table4.yaml
   pvvae analyze predictors configs/studies/table4.yaml --latents latents/analysis.json
 
 Which number of a VAE predicts the quality of samples: of every finished run of any studies (YAML

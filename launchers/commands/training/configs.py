@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 
 from launchers.arguments import add_command
 from launchers.closing import BOLD, fitted
-from launchers.shipped_configs import short_name, successor
+from launchers.shipped_configs import short_name
 from pvvae.config.codec import SHIPPED_CONFIGS
 from pvvae.errors import ConfigError
 from pvvae.run.declarations import stage_order
@@ -29,12 +29,7 @@ FEATURED = {
     "a cluster": ("vit/pipeline.yaml", "own/wan2.2.yaml"),
     "a comparison": ("studies/prediction.yaml", "studies/backbones.yaml", "studies/table4.yaml"),
     "a scaling law": ("studies/scaling_law.yaml",),
-    "small models": (
-        "lapped/cpu/pipeline.yaml",
-        "lapped/gpu/pipeline.yaml",
-        "lapped/cpu/cnn.yaml",
-        "tube/continuation.yaml",
-    ),
+    "small models": ("lapped/cpu/pipeline.yaml", "lapped/cpu/cnn.yaml", "tube/continuation.yaml"),
 }
 """The configs that a terminal lists by default, by use case; the one in the help comes first."""
 GIVEN_TO = {
@@ -109,8 +104,7 @@ def _configs(arguments: argparse.Namespace) -> int:
                 print(fitted(f"  {name:<36} {_title(path)}", state=name, look=BOLD))
         arguments.made, arguments.then = "configs to start with", ("pvvae configs --all",)
         return 0
-    current_first = sorted(runnable_configs(), key=lambda path: successor(path) is not None)
-    rows = [(path, _title(path)) for path in current_first]
+    rows = [(path, _title(path)) for path in runnable_configs()]
     word = re.compile(rf"\b{re.escape(arguments.word)}", re.IGNORECASE)
     found = [(p, t) for p, t in rows if word.search(f"{p.relative_to(SHIPPED_CONFIGS)} {t}")]
     if not found:

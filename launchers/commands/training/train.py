@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 from arch.ranges import Count
 from launchers.arguments import GOES_ON, add_command, add_overrides, number
 from launchers.outputs import discard_results
-from launchers.shipped_configs import announce_successor, config_named
+from launchers.shipped_configs import config_named
 from pvvae.config.deepspeed_file import add_deepspeed_options
 from pvvae.run.declarations import interface_of
 
@@ -94,7 +94,6 @@ def _train(arguments: argparse.Namespace) -> int:
     )
     if arguments.dry:
         return _show(command)
-    announce_successor(arguments.config)
     if arguments.overwrite:
         config = command.load()
         plain = program.resolved(config)

@@ -23,13 +23,13 @@ TRAINED_ON: dict[Output, str] = {
     "decoder": "decoder_finetune",
     "denoiser": "latte",
 }
-"""The names of the quickstart's run folders, which ``--after`` shows, by kind of network."""
+"""The names of the run folders that ``--after`` shows, by kind of network."""
 
 EXAMPLE = """\
 examples:
   pvvae demo
   pvvae demo --box my/box --out my/demo
-  pvvae demo --after runs/quickstart --out after     what training on from the box changed
+  pvvae demo --after runs/tuned --out after          what training on from the box changed
   pvvae demo --pictures pictures                     animated pictures in place of the page
 
 Writes a page with reconstructions, predictions and latents, from clips that the networks have not

@@ -383,13 +383,13 @@ USING: tuple[GpuCheck, ...] = (
         asks="whether prediction lowers gFVD where there are steps for it",
         bound="a figure with its interval",
         source="section 4",
-        wants="days, not minutes: pvvae study configs/studies/tiny/pans.yaml with 50,000 steps",
+        wants="days: pvvae study tests/configs/studies/tiny/pans.yaml with 50,000 steps",
     ),
     GpuCheck(
         name="when_prediction",
         asks="which difference makes prediction help",
         bound="a figure with its interval",
         source="Figure 5b, Table 4",
-        wants="85 minutes of two cores: pvvae study configs/studies/tiny/when.yaml",
+        wants="85 minutes of two cores: pvvae study tests/configs/studies/tiny/when.yaml",
     ),
 )

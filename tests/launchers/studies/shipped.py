@@ -1,12 +1,12 @@
-"""Reading the shipped studies."""
+"""Reading the shipped studies, and the toy studies of the tests."""
 
 from launchers.studies.request import StudyRequest, read
-from pvvae.config.codec import SHIPPED_CONFIGS
 from pvvae.workflows.study.spec.expansion import Trial
+from tests.support.tiny import study_file
 
 
 def ask(name: str) -> StudyRequest:
-    return read(SHIPPED_CONFIGS / "studies" / name, [], seeds=None, only=None)
+    return read(study_file(name), [], seeds=None, only=None)
 
 
 def cells(asked: StudyRequest) -> dict[str, Trial]:

@@ -13,9 +13,9 @@ from pvvae.run.folder import read_metrics
 from pvvae.workflows.study.cells import cells_of
 from pvvae.workflows.study.outcomes import read_outcomes
 from tests.launchers.studies.in_process import run_in_this_process
-from tests.support.tiny import CONFIGS
+from tests.support.tiny import study_file
 
-FILE = CONFIGS / "studies/real_video.yaml"
+FILE = study_file("real_video.yaml")
 PLUGIN = """
 from dataclasses import dataclass
 

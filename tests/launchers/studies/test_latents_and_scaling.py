@@ -2,7 +2,6 @@
 
 import re
 
-import pytest
 import torch
 
 from arch.interface import BackboneConfig
@@ -17,20 +16,16 @@ from pvvae.workflows.study.answerable import shortcomings
 from tests.launchers.studies.on_slurm import cluster_estimate
 from tests.launchers.studies.shipped import ask, cells
 
-SIZES = ["", "full/"]
 
-
-@pytest.mark.parametrize("size", SIZES)
-def test_each_row_differs_from_the_control_in_its_method(size):
-    rows = cells(ask(f"{size}latents.yaml"))
+def test_each_row_differs_from_the_control_in_its_method():
+    rows = cells(ask("latents.yaml"))
     control = rows["Reconstruction"].runs["control"]
 
     def changed(row):
         lines = codec.differences(control.plain, rows[row].runs["vae"].plain)
         return {line.partition(":")[0] for line in lines}
 
-    shipped = {"objective.drop"} if size else set()  # the GPU recipe draws for each clip
-    assert changed("Lapped recipe") == {"backbone.warp", "objective.max_drop_ratio"} | shipped
+    assert changed("Lapped recipe") == {"backbone.warp", "objective.max_drop_ratio"}
     paper, equal = changed("Paper's objective"), changed("Reconstruction at equal PSNR")
     assert paper ^ equal == {"objective.max_drop_ratio", "backbone.latent_channels"}
     assert {key.split(".")[0] for key in changed("Transformer")} == {"backbone"}
@@ -52,9 +47,8 @@ def test_a_denoiser_takes_the_channels_of_its_row_once_the_latents_exist(monkeyp
     assert not {"latent_channels", "groups"} & array_task(asked, task).config["denoiser"].keys()
 
 
-@pytest.mark.parametrize("size", SIZES)
-def test_every_seed_has_its_own_subsets_and_every_run_stops_early(size):
-    asked = ask(f"{size}scaling.yaml")
+def test_every_seed_has_its_own_subsets_and_every_run_stops_early():
+    asked = ask("scaling.yaml")
     study, trials = asked.study, asked.expansion.cells
     assert not shortcomings(study, study.seeds)
     for model in study.factors["model"]:
@@ -71,9 +65,9 @@ def test_the_estimate_counts_every_training_run_at_the_plan_s_rate(monkeypatch):
         return Cost(hours=config.steps / 1000 / machines.processes)
 
     monkeypatch.setattr(costs, "stage_cost", cost)
-    line = cluster_estimate(ask("full/scaling.yaml"))
-    # 90 runs of at most 100,000 steps, and the encoder's 50,000.
-    assert re.search(r"123 jobs in 5 arrays; the 91 that train take at most 9,050 GPU-hours", line)
+    line = cluster_estimate(ask("scaling.yaml"))
+    # 21 denoisers of at most 4,000 steps, and 42 VAEs of at most 1,500.
+    assert re.search(r"95 jobs in 4 arrays; the 63 that train take at most 147 GPU-hours", line)
 
 
 def test_a_config_that_cannot_be_counted_yet_does_not_fail_the_dry_run(monkeypatch):
@@ -81,5 +75,5 @@ def test_a_config_that_cannot_be_counted_yet_does_not_fail_the_dry_run(monkeypat
         raise ConfigError("teacher: no such run folder")
 
     monkeypatch.setattr(costs, "stage_cost", missing)
-    line = cluster_estimate(ask("full/scaling.yaml"))
-    assert line.endswith("5 arrays; the GPU-hours are unknown: teacher: no such run folder")
+    line = cluster_estimate(ask("scaling.yaml"))
+    assert line.endswith("4 arrays; the GPU-hours are unknown: teacher: no such run folder")

@@ -10,6 +10,7 @@ from pvvae.workflows.report.runs.run_records import find_groups
 from pvvae.workflows.study.outcomes import is_complete
 from tests.pvvae.workflows.report.conftest import write_run
 from tests.releases.outcomes import unpack_outcomes
+from tests.support.tiny import study_file
 
 
 def test_a_command_that_lost_a_file_is_complete_only_once_that_is_back(tmp_path):
@@ -28,7 +29,7 @@ def test_the_page_of_a_study_that_cannot_be_written_goes_elsewhere(tmp_path, mon
     theirs = unpack_outcomes(tmp_path, "table6") / "table6"
     before = {path: path.stat().st_mtime_ns for path in theirs.rglob("*")}
     monkeypatch.setattr(files, "can_write", lambda folder: folder != theirs)
-    words = ["study", "configs/studies/tiny/table6.yaml", f"folder={theirs}", "--report"]
+    words = ["study", str(study_file("tiny/table6.yaml")), f"folder={theirs}", "--report"]
     assert cli.main(words) == 2
     assert "name a folder for the page with --out" in capsys.readouterr().err
     assert cli.main([*words, "--out", str(tmp_path / "mine")]) == 0

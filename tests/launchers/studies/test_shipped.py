@@ -17,15 +17,17 @@ from pvvae.workflows.study.spec.expansion import Trial
 from pvvae.workflows.study.spec.study import read_study
 from tests.launchers.studies.shipped import ask, cells
 from tests.releases.outcomes import unpack_outcomes
+from tests.support.tiny import TEST_CONFIGS, study_file
 
-STUDIES = [
-    p
-    for p in sorted((SHIPPED_CONFIGS / "studies").rglob("*.yaml"))
-    if "title" in codec.read_yaml(p)
-]
+FILES = {
+    str(path.relative_to(folder)): path
+    for folder in (SHIPPED_CONFIGS / "studies", TEST_CONFIGS / "studies")
+    for path in sorted(folder.rglob("*.yaml"))
+    if "title" in codec.read_yaml(path)
+}
 SIZES = ["", "tiny/", "tiny/clips/"]
 """Folders of Tables 4 to 7 and Figure 5b: the paper's size, scenes, packaged clips."""
-NAMES = [str(path.relative_to(SHIPPED_CONFIGS / "studies")) for path in STUDIES]
+NAMES = list(FILES)
 
 
 def changed(one: Trial, other: Trial) -> set[str]:
@@ -40,8 +42,11 @@ def changed(one: Trial, other: Trial) -> set[str]:
 
 @pytest.mark.parametrize("name", NAMES)
 def test_a_shipped_study_expands_and_opens_with_what_it_is(name: str) -> None:
-    text = (SHIPPED_CONFIGS / "studies" / name).read_text()
-    assert text.startswith("# ") and f"pvvae study configs/studies/{name}" in text
+    text = study_file(name).read_text()
+    assert (
+        text.startswith("# ")
+        and f"pvvae study {FILES[name].relative_to(SHIPPED_CONFIGS.parent)}" in text
+    )
     asked = ask(name)
     assert len(asked.whole.cells) == len(asked.study.arms) * len(asked.study.seeds)
     assert asked.study.folder == f"runs/studies/{Path(name).with_suffix('')}"
@@ -49,7 +54,7 @@ def test_a_shipped_study_expands_and_opens_with_what_it_is(name: str) -> None:
 
 @pytest.mark.parametrize("name", NAMES)
 def test_a_study_repeats_no_word_that_tables_have_of_a_score(name: str) -> None:
-    for key, entry in read_study(SHIPPED_CONFIGS / "studies" / name).measures.items():
+    for key, entry in read_study(study_file(name)).measures.items():
         if score_entry(entry.value, held_out=entry.of is not None) is None:
             continue
         known = replace(entry, label=None, unit=None, better=None).measure(key)
@@ -58,7 +63,7 @@ def test_a_study_repeats_no_word_that_tables_have_of_a_score(name: str) -> None:
 
 
 def test_no_two_studies_share_a_folder() -> None:
-    folders = [codec.read_yaml(path)["folder"] for path in STUDIES]
+    folders = [codec.read_yaml(path)["folder"] for path in FILES.values()]
     assert len(set(folders)) == len(folders)
 
 
@@ -184,7 +189,7 @@ def test_keys_that_came_later_leave_published_runs_what_they_are(tmp_path) -> No
 
 def test_where_features_of_real_clips_are_kept_tells_no_runs_apart() -> None:
     path, kept = (
-        SHIPPED_CONFIGS / "studies/tiny/figure5b.yaml",
+        study_file("tiny/figure5b.yaml"),
         "stages.latte.set={early.real_features: a}",
     )
     asked = read(path, [kept], seeds=None, only=None)
@@ -198,7 +203,7 @@ def test_the_time_shift_is_asked_of_training_and_sampling_with_the_paper_s_shift
     made = [task.stage for task in asked.expansion.tasks.values()]
     assert (made.count("vae"), made.count("latte"), made.count("samples")) == (3, 9, 15)
     for cell in cells(asked).values():
-        c, t, h, w = 16, 5, 4, 4  # of configs/studies/tiny/stages/latte.yaml
+        c, t, h, w = 16, 5, 4, 4  # of tests/configs/studies/tiny/stages/latte.yaml
         shifts = {
             shift_of((c, t, h, w), base=cell.runs["latte"].plain["time_shift"]),
             shift_of((c, t, h, w), base=cell.runs["samples"].plain["sampler"]["time_shift"]),

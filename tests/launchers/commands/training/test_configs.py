@@ -5,8 +5,6 @@ import re
 import pytest
 
 from launchers import cli
-from launchers.shipped_configs import successor
-from pvvae.config.codec import SHIPPED_CONFIGS
 from tests.launchers.terminal import at_terminal
 
 
@@ -26,20 +24,12 @@ def test_the_list_fits_the_terminal_and_is_whole_where_it_is_read(
     assert [re.sub(r"\x1b\[\d*m", "", line) for line in shown] == [line[:72] for line in whole]
 
 
-def test_configs_for_own_videos_are_listed_from_the_smallest_gpu_on_and_latte_last(
+def test_configs_for_own_videos_are_listed_from_the_smallest_gpu_on(
     capsys: pytest.CaptureFixture[str],
 ) -> None:
     assert cli.main(["configs", "own"]) == 0
     names = re.findall(r"^configs/own/(\S+).yaml", capsys.readouterr().out, re.MULTILINE)
     assert names[:6] == ["8gb", "8gb_fp32", "16gb", "24gb", "48gb", "80gb"]
-    assert names[-2:] == ["latents", "latte"]
-
-
-def test_superseded_configs_are_listed_last(capsys: pytest.CaptureFixture[str]) -> None:
-    assert cli.main(["configs", "--all"]) == 0
-    names = re.findall(r"^configs/(\S+)", capsys.readouterr().out, re.MULTILINE)
-    superseded = [successor(SHIPPED_CONFIGS / name) is not None for name in names]
-    assert any(superseded) and superseded == sorted(superseded)
 
 
 def test_a_word_is_looked_for_from_its_beginning(capsys: pytest.CaptureFixture[str]) -> None:

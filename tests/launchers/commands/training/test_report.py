@@ -16,11 +16,10 @@ from tests.support.small_box import small_box
 from tests.support.tiny import CONFIGS
 
 PAGES = [
-    shlex.split(line)[1:]
-    for line in codec.read_yaml(CONFIGS / "quickstart.yaml")["commands"]
-    if " --out report" in line
+    shlex.split("report runs/quickstart --out report/quickstart/runs"),
+    shlex.split("demo --after runs/quickstart --out report/quickstart --no-open --overwrite"),
 ]
-"""The quickstart's commands that write pages."""
+"""The commands that write the pages of networks that were trained on from the box."""
 
 
 def _written(_: object, path: Path, *, more: str | None, **fewer: Any) -> Iterator[str]:
@@ -37,7 +36,6 @@ def test_own_videos_and_the_quickstart_have_a_page_each_in_either_order(
     monkeypatch.setattr(box_module, "SHIPPED", small_box(tmp_path / "box"))
     monkeypatch.setattr(page, "demonstrate", _written)
     trained_on(tmp_path / "box", Path("runs/quickstart"))
-    assert [words[0] for words in PAGES] == ["report", "demo"]
     orders = {"quickstart": [*PAGES, ["report"]], "report": [["report"], *PAGES]}
     for words in orders[first]:
         assert cli.main(words) == 0, capsys.readouterr().err
@@ -48,7 +46,7 @@ def test_own_videos_and_the_quickstart_have_a_page_each_in_either_order(
 
 
 @pytest.mark.parametrize("order", [(0, 1), (1, 0)])
-def test_either_quickstart_replaces_the_page_of_the_other(order, tmp_path, monkeypatch):
+def test_the_quickstart_and_the_demo_replace_each_others_page(order, tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     monkeypatch.setattr(box_module, "SHIPPED", small_box(tmp_path / "box"))
     monkeypatch.setattr(page, "demonstrate", _written)

@@ -147,9 +147,19 @@ def write_run(folder: Path, stage: str, *, quality: float = 1.0, speed: float = 
     run.finish({})
 
 
+ON_CPUS = {
+    "box": {"stage": "predictive", "run": "runs/own/box", "init": "box:vit"},
+    "cpu": {"stage": "predictive", "run": "runs/own/cpu"},
+    "latents": {"stage": "extract_latents", "run": "runs/own/latents", "vae": "box:vit"},
+    "latte": {"stage": "latte", "run": "runs/own/latte", "latents": "runs/own/latents"},
+}
+"""Configs of a user's own, whose runs lie beside those of configs/own."""
+
+
 def write_own(folder: Path, name: str, *, quality: float = 1.0, **changes: str) -> None:
     """What configs/own/NAME.yaml makes, with the clips that a VAE's training looked at."""
-    shipped, run = codec.read_yaml(CONFIGS / f"own/{name}.yaml"), folder / name
+    shipped = ON_CPUS.get(name) or codec.read_yaml(CONFIGS / f"own/{name}.yaml")
+    run = folder / name
     write_run(run, shipped["stage"], quality=quality)
     source = {key: shipped[key] for key in ("run", "init", "vae", "latents") if key in shipped}
     source |= changes

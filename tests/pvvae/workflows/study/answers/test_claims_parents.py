@@ -5,11 +5,11 @@ import pytest
 from launchers.studies.request import read
 from pvvae.workflows.study.analysis import analyse
 from pvvae.workflows.study.outcomes import Outcome
-from tests.support.tiny import CONFIGS
+from tests.support.tiny import study_file
 
 
 def first_claim(name: str, *overrides: str):
-    study = read(CONFIGS / f"studies/tiny/{name}.yaml", overrides, seeds=None, only=None).study
+    study = read(study_file(f"tiny/{name}.yaml"), overrides, seeds=None, only=None).study
     outcomes = [
         Outcome(arm=arm, seed=seed, values={m.name: 100.0 - 5 * i + seed for m in study.columns})
         for i, arm in enumerate(study.arms)

@@ -11,9 +11,9 @@ from pvvae.workflows.study.outcomes import Outcome, arm_name
 from pvvae.workflows.study.pages.page import write_study_page
 from pvvae.workflows.study.spec.study import read_study
 from tests.pvvae.workflows.study.made_up import QUESTION, whole_study
-from tests.support.tiny import CONFIGS
+from tests.support.tiny import study_file
 
-FILE = CONFIGS / "studies/real_video.yaml"
+FILE = study_file("real_video.yaml")
 STUDY = read_study(FILE)
 
 
@@ -102,7 +102,7 @@ def test_the_page_ranks_nothing_unless_training_clearly_helps(untrained, warned,
 
 
 def test_a_study_without_an_untrained_denoiser_says_so():
-    measures = read_study(CONFIGS / "studies/tiny/table4.yaml")
+    measures = read_study(study_file("tiny/table4.yaml"))
     assert "has no untrained denoiser" in control_warnings(analyse(measures, []))[0]
     assert control_warnings(analyse(QUESTION, whole_study())) == []
 

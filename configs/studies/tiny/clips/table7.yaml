@@ -1,8 +1,0 @@
-# Table 7 at tiny size on packaged real clips.
-# Run: pvvae study configs/studies/tiny/clips/table7.yaml
-extends: [../table7.yaml, data.yaml]
-title: "Table 7 at tiny size, on packaged clips"
-folder: runs/studies/tiny/clips/table7
-note: >-
-  24 packaged clips of 17 x 32 x 32 to learn from and 11 of another video, rebuilt; both VAEs with stride 4 in time and 16 in space;
-  a Latte of 1.3M; no GAN. FVD of 24 samples against the 24 clips, which Latte can learn by heart.

@@ -1,2 +1,0 @@
-# Tiny Table 7, the CNN: tiny cnn, the decoder alone; all else as its Transformer.
-extends: [decoder_finetune.yaml, ../../../tiny/cnn/backbone.yaml]

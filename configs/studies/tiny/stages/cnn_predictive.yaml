@@ -1,2 +1,0 @@
-# Tiny Table 7, the CNN: tiny cnn, video; all else as its Transformer.
-extends: [predictive.yaml, ../../../tiny/cnn/backbone.yaml]
