@@ -261,7 +261,13 @@ def read_config_file(path: Path) -> dict[str, Any]:
         ConfigError: if there is no such file, or as :func:`read_yaml_text`, or for anything else.
     """
     if not path.is_file():
-        raise ConfigError(f"{path}: no such config file; `pvvae configs` lists the shipped ones")
+        removed = (
+            ", and CHANGELOG.md the removed ones; `pvvae train RUN/config.yaml` continues a run"
+        )
+        hint = removed if "configs" in path.parts else ""
+        raise ConfigError(
+            f"{path}: no such config file; `pvvae configs` lists the shipped ones{hint}"
+        )
     data = read_yaml_text(path)
     data = {} if data is None else data
     if not isinstance(data, dict):
