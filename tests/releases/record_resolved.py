@@ -11,10 +11,11 @@ from unittest import mock
 
 from launchers.jobs.command import StageCommand
 from launchers.pipelines.pipeline import read_pipeline
+from launchers.shipped_configs import config_named
 from launchers.studies.request import read
 from launchers.studies.resolver import CellSets, as_in_study
 from pvvae import config as codec
-from pvvae.config.codec import SHIPPED_CONFIGS, find_config, shipped_name
+from pvvae.config.codec import SHIPPED_CONFIGS, shipped_name
 from pvvae.errors import ConfigError
 from pvvae.run.fingerprints import digest_of
 
@@ -47,13 +48,13 @@ def resolved(command):
     if kind in ("study", "hashes"):
         # Counting FLOPs would take an hour, and depends only on the configs that are compared.
         with mock.patch.object(CellSets, "_flops", return_value=1e9):
-            asked = read(find_config(name), words, seeds=[1], only=None)
+            asked = read(config_named(name), words, seeds=[1], only=None)
         study = asked.study
         found = [[str(task.folder), address] for address, task in asked.whole.tasks.items()]
         found += [study.seeds, list(study.measures), repr(study.claims), study.slurm]
         found = [list(asked.whole.tasks), study.folder] if kind == "hashes" else found
     else:
-        pipeline = read_pipeline(find_config(name), words)
+        pipeline = read_pipeline(config_named(name), words)
         found = [*map(_settings, pipeline.commands), str(pipeline.folder), pipeline.slurm]
     return digest_of(found)[:16]
 

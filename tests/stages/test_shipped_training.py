@@ -169,7 +169,7 @@ def test_a_shipped_config_steps_saves_and_resumes(name, check):
 
 
 def test_configs_share_a_run_only_if_their_recipes_agree():
-    (plain,) = training_runs("lapped/cpu/decoder_finetune.yaml")
+    (plain,) = training_runs("own/24gb.yaml")
 
     def changed(part, **values):
         return recipe(plain | {part: (plain[part] or {}) | values}) != recipe(plain)
