@@ -39,7 +39,7 @@ def test_what_a_page_names_is_there(page: str) -> None:
 
 
 ALL = sorted(str(path.relative_to(ROOT)) for path in (ROOT / "docs").rglob("*.md"))
-ALL += ["configs/README.md"]
+ALL += ["configs/README.md", "CHANGELOG.md"]
 LINK = re.compile(r"\]\((?!https?:|#)([^)\s#]+)")
 
 
@@ -72,6 +72,23 @@ def test_the_readme_is_short_and_shows_pictures_that_load_soon() -> None:
     pictures = {ROOT / path for path in re.findall(r"!\[[^\]]+\]\(([^)]+)\)", text)}
     assert len(text.splitlines()) <= 150
     assert sum(path.stat().st_size for path in pictures) <= 2_000_000
+
+
+def test_the_hand_written_manual_has_at_most_36000_words() -> None:
+    pages = [path for path in (ROOT / "docs").glob("*.md") if path.name != "reference.md"]
+    assert sum(len(path.read_text().split()) for path in pages) <= 36_000
+
+
+POINTER = re.compile(r"\bdocs/([\w/-]+\.md)(?:#([\w-]+))?")
+
+
+@pytest.mark.parametrize("folder", ["arch", "configs", "launchers", "pvvae", "stages", "tools"])
+def test_every_page_that_a_message_or_a_comment_points_to_is_there(folder: str) -> None:
+    files = (
+        p for p in (ROOT / folder).rglob("*") if p.suffix in {".py", ".yaml", ".md", ".sbatch"}
+    )
+    for page, anchor in {one for path in files for one in POINTER.findall(path.read_text())}:
+        assert anchor in {"", *_anchors(ROOT / "docs" / page)}, f"{page}#{anchor}"
 
 
 def test_every_page_is_in_the_navigation_of_the_site() -> None:

@@ -40,6 +40,7 @@ GUIDES = (
     "memory",
     "runs",
     "fine-tuning",
+    "deepspeed",
     "cluster",
     "gpus",
     "using",

@@ -46,8 +46,12 @@ STUDIES = sorted(
     - {RECIPE, PREDICTION, DECODERS, PLUS, PLUS_BALLS, FIGURE5, *TABLES, LAYOUT}
     - {TABLE7, TABLE7_DROID}
 )
-PAGES = [ROOT / "docs/results.md", ROOT / "docs/transformer.md", *sorted(RESULTS.glob("*.md"))]
-SECTIONS = [text for page in PAGES for text in re.split(r"\n#+ ", page.read_text())]
+PAGES = sorted(RESULTS.rglob("*.md"))
+SECTIONS = [
+    text.replace("(study.yaml)", f"({page.parent.name}/study.yaml)")
+    for page in PAGES
+    for text in re.split(r"\n#+ ", page.read_text())
+]
 WARNINGS = {"optimizers": "were added after the scores were known"}
 
 
@@ -58,10 +62,7 @@ def _in_the_checkout(monkeypatch):
 
 def citing(name: str) -> str:
     """The sections of the manual that report a stored study."""
-    if name == "fast-recipe":
-        paragraphs = (ROOT / "docs/performance.md").read_text().split("\n\n")
-        return "\n".join(text for text in paragraphs if "fast_recipe.yaml" in text)
-    link = re.compile(rf"\((results/)?{name}/study\.yaml\)")
+    link = re.compile(rf"\((\.\./)?{name}/study\.yaml\)")
     return "\n".join(text for text in SECTIONS if link.search(text))
 
 
@@ -240,7 +241,7 @@ def test_the_stored_cells_on_balls_are_those_of_the_shipped_design(tmp_path, mon
         "size=mini",
     ]
     asked = read(Path(words[1]), words[2:], seeds=None, only=None)
-    assert str(asked.folder) in (RESULTS / "README.md").read_text()
+    assert str(asked.folder) in (BALLS / "README.md").read_text()
     shutil.copytree(BALLS / "outcomes", asked.folder / "outcomes")
     assert len(stored_cells(asked.study, asked.whole.cells)) == 25
     assert cli.main([*words, "--report"]) == 0
@@ -253,14 +254,15 @@ def test_the_index_lists_every_folder() -> None:
     assert [p.name for p in RESULTS.iterdir() if p.is_dir() and f"| `{p.name}" not in index] == []
 
 
-def test_the_results_page_links_to_every_page_beside_the_outcomes() -> None:
+def test_the_results_page_or_the_index_links_to_every_page_beside_the_outcomes():
     """The site's navigation does not list these pages."""
-    text = (ROOT / "docs/results.md").read_text()
-    assert [p.name for p in RESULTS.glob("*.md") if f"(results/{p.name}" not in text] == []
+    text = (ROOT / "docs/results.md").read_text().replace("(results/", "(")
+    text += (RESULTS / "README.md").read_text()
+    assert [page for page in PAGES if f"({page.relative_to(RESULTS)}" not in text] == []
 
 
 def test_the_figures_of_the_bundled_transformer_are_the_stored_ones():
-    page = (ROOT / "docs/transformer.md").read_text()
+    page = (RESULTS / "box-vit-plus/README.md").read_text()
 
     def stored(name):
         return json.loads((RESULTS / f"box-vit-plus/{name}.json").read_text())["metrics"]
@@ -274,7 +276,7 @@ def test_the_figures_of_the_bundled_transformer_are_the_stored_ones():
 
 
 def test_the_figures_of_the_fruit_are_the_stored_ones():
-    page = (ROOT / "docs/small-models.md").read_text().replace("−", "-")
+    page = (RESULTS / "box-fruit/README.md").read_text().replace("−", "-")
     stored = json.loads((RESULTS / "box-fruit/held-out.json").read_text())["metrics"]
     gain, motion = stored["psnr_over_pca"], stored["predicted_motion_explained"]
     assert "{:.1f} dB [{:.1f}, {:.1f}]".format(gain["value"], *gain["interval"]) in page
@@ -284,7 +286,7 @@ def test_the_figures_of_the_fruit_are_the_stored_ones():
 
 
 def test_the_figures_of_the_generated_fruit_are_the_stored_ones():
-    page = (ROOT / "docs/small-models.md").read_text()
+    page = (RESULTS / "box-fruit/README.md").read_text()
     stored = json.loads((RESULTS / "box-fruit/samples.json").read_text())
     names = "right_class", "speed", "central_flow", "turns_one_way", "turns_back", "close_copies"
     row = "| {} | {:.0%} | {:.2f} | {:.2f} | {:.0%} | {:.0%} | {:.0%} |"
@@ -299,7 +301,7 @@ def test_no_stored_score_holds_a_picture_of_the_videos():
 
 
 def test_the_speed_of_windows_is_the_stored_one():
-    page = (ROOT / "docs/transformer.md").read_text()
+    page = (RESULTS / "tiles/README.md").read_text()
     ratios = json.loads((RESULTS / "tiles/windows.json").read_text())["ratios"]
     names = "windows/tiles", "ten times the pixels/windows time"
     speed, time = (ratios[f"{name}, keeping freed memory"] for name in names)
@@ -364,7 +366,7 @@ def test_a_claims_verdict_has_the_figures_of_the_section_that_it_links_to(row):
     assert bool(ours) == (verdict != "not tested")
     if ours:
         page, anchor = re.search(r"\]\(([^)#]*)#?([^)]*)\)", ours).groups()
-        text = (ROOT / "docs" / (page or "results.md")).read_text()
+        text = (ROOT / "docs" / page).read_text()
         sections = (part.partition("\n") for part in re.split(r"\n#+ ", text))
         heads = {re.sub(r"[^\w -]", "", h).lower().replace(" ", "-"): s for h, _, s in sections}
         (figure,) = changes(ours)

@@ -3,7 +3,7 @@
 A linear head paints each patch alone, so the patches' edges show, and a patch is limited to a
 subspace of the tokens' width. Here a token is unfolded into small cells instead. The cells mix with
 their neighbours, pass through an MLP, and paint squares that overlap and are blended. Latent frames
-stay apart, so the head is causal and streams. docs/transformer.md has the race that chose it.
+stay apart, so the head is causal and streams. docs/results/vit-plus says why it was chosen.
 """
 
 import math

@@ -1,4 +1,4 @@
-# A tube denoiser that continues videos, for a CPU. The numbers were chosen on validation clips (docs/small-models.md).
+# A tube denoiser that continues videos, for a CPU. The numbers were chosen on validation clips.
 # Run: pvvae train configs/tube/continuation.yaml latents=RUN
 stage: latte
 run: runs/tube/continuation

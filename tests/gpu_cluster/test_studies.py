@@ -87,7 +87,7 @@ def test_a_plugin_is_compared_with_ours_and_retrained_alone_after_an_edit(start)
     write_waves(cluster.home / "DIR", count=12, side=32)
     write_example(cluster.home)
     (cluster.home / "smallest.yaml").write_text(NETWORKS)
-    words = shlex.split(block("studies.md", "Your network against ours", "bash"))
+    words = shlex.split(block("comparing.md", "Compare architectures", "bash"))
     line = shlex.join(words).replace("size=small", "size=smallest.yaml").replace("cnn, ", "")
     small = [word for word in SMALLEST if not word.startswith(("denoiser.", "latte."))]
     small += [IMAGES, "num=2", "fvd_side=32", "latent=t4s16c4", "sweep=false", "folder=study"]

@@ -24,7 +24,7 @@ RARELY = {"log_every": 1, "evaluate_every": 10**6, "checkpoint_every": 10**6}
 
 def documented():
     (script,) = re.findall(
-        r"(?s)```\w*\n(#!/bin/bash\n.*?)```", (ROOT / "docs/runs.md").read_text()
+        r"(?s)```\w*\n(#!/bin/bash\n.*?)```", (ROOT / "docs/deepspeed.md").read_text()
     )
     return script
 

@@ -289,7 +289,7 @@ def test_a_kept_step_of_latte_samples():
 
 @pytest.mark.parametrize("trains", [False, pytest.param(True, marks=pytest.mark.matrix)])
 def test_the_study_of_data_size_starts_from_the_pipeline(trains, capsys):
-    words = documented("studies.md", "data_size.yaml pipeline=")
+    words = documented("scaling.md", "data_size.yaml pipeline=")
     assert cli.main([*words, "seeds=[0]"] if trains else [*words, "--commands"]) == 0
     said = capsys.readouterr().out
     assert (

@@ -1,6 +1,6 @@
 # Your videos, no GPU: a CNN VAE of 0.7M parameters that ends above the PCA baseline, in minutes on two cores.
 # Run: pvvae train configs/lapped/cpu/cnn.yaml --processes 2
-# The hyperparameters were chosen on validation clips (docs/small-models.md). More steps give a better VAE.
+# The hyperparameters were chosen on validation clips. More steps give a better VAE.
 stage: predictive
 run: runs/lapped/cpu/cnn/predictive
 backbone:

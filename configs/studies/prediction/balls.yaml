@@ -33,7 +33,7 @@ stages:
     config: configs/cnn/decoder_finetune.yaml
     set: {init: $vae, held_out.clips: 128}
 sizes:
-  mini:                        # docs/results/balls-recipe.md has the runs that chose Latte's recipe and the control
+  mini:                        # docs/results/prediction-balls/README.md has the runs that chose Latte's recipe and the control
     latte: {loop.evaluate_every: 250, loop.log_every: 50}
 factors:
   latents:

@@ -1,4 +1,4 @@
-# Chooses the layout of the miniature CNN for docs/results/table7-droid, on validation clips. docs/results/cnn-layout.md has the findings.
+# Chooses the layout of the miniature CNN for docs/results/table7-droid, on validation clips. README.md has the findings.
 # Run, in the checkout: pvvae study docs/results/cnn-layout/study.yaml folder=runs/studies/cnn-layout
 # Its data is made by: pvvae data subset data/droid/train --fraction 1/10 --videos --split --out data/droid_tuning
 title: "The miniature CNN's layout"

@@ -1,6 +1,6 @@
 # Is it the latents or the decoder that makes Latte's balls move more lawfully under the paper's objective?
 # Run, in the checkout: pvvae study docs/results/decoder-balls/study.yaml folder=runs/studies/decoder-balls
-# docs/results/decoder-balls.md has the design and the rules for reading it, which were fixed before the runs.
+# README.md has the design and the rules for reading it, which were fixed before the runs.
 title: "Does the saving on balls come from the latents or from the decoder?"
 folder: docs/results/decoder-balls
 note: >-

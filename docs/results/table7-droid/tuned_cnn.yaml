@@ -1,4 +1,4 @@
-# The CNN of size=mini, with the layout that won on validation clips (../cnn-layout.md).
+# The CNN of size=mini, with the layout that won on validation clips (../cnn-layout/README.md).
 backbone:
   name: cnn
   encoder_channels: [8, 16, 32, 32]

@@ -1,4 +1,4 @@
-# Latte on the latents of the paper's Transformer and of ours, on bouncing balls. docs/transformer.md has the findings.
+# Latte on the latents of the paper's Transformer and of ours, on bouncing balls. ../vit-plus/README.md has the findings.
 # Run, in the checkout: pvvae study docs/results/vit-plus-balls/study.yaml folder=runs/studies/vit-plus-balls
 title: "vit or vit_plus on balls, at equal FLOPs"
 folder: docs/results/vit-plus-balls

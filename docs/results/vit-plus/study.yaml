@@ -1,4 +1,4 @@
-# The paper's Transformer against ours at size=mini, on real video. docs/transformer.md has the findings.
+# The paper's Transformer against ours at size=mini, on real video. README.md has the findings.
 # Run, in the checkout: pvvae study docs/results/vit-plus/study.yaml folder=runs/studies/vit-plus
 title: "vit or vit_plus, at equal FLOPs"
 folder: docs/results/vit-plus

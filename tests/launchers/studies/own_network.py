@@ -8,13 +8,13 @@ from tests.support.processes import ROOT
 
 def block(page, heading, language):
     """The first block of code under a heading of the manual."""
-    text = (ROOT / "docs" / page).read_text().partition(f"## {heading}\n")[2]
+    text = (ROOT / "docs" / page).read_text().partition(f"# {heading}\n")[2]
     return re.search(rf"```{language}\n(.*?)```", text, re.S)[1]
 
 
 def write_example(folder):
     (folder / "unet.py").write_text(block("api.md", "Add a network", "python"))
-    (folder / "mine.yaml").write_text(block("studies.md", "Your network against ours", "yaml"))
+    (folder / "mine.yaml").write_text(block("comparing.md", "Compare architectures", "yaml"))
 
 
 def edit(path, old, new):

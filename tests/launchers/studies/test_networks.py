@@ -238,7 +238,7 @@ def study(*words, status=0):
 @pytest.mark.matrix
 def test_the_recipe_of_the_manual_retrains_only_the_edited_network(capsys):
     write_waves("DIR", count=12, side=32)
-    _, *words = shlex.split(block("studies.md", "Your network against ours", "bash"))
+    _, *words = shlex.split(block("comparing.md", "Compare architectures", "bash"))
     words += ["sweep=false", *SHORT]
     folder = Path("runs/studies/backbones/tiny_equal_flops")
     study(*words)
