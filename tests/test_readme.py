@@ -312,7 +312,7 @@ def test_what_the_python_blocks_import_is_there():
 def test_make_has_the_targets():
     targets = re.findall(r"^([a-z-]+):", (ROOT / "Makefile").read_text(), re.MULTILINE)
     asked = {word for typed in of("make", COMMANDS) for word in typed.words[1:]}
-    assert asked - {"WORKERS=N", "VIDEOS=DIR", "SIZE=NAME"} <= set(targets)
+    assert asked - {"WORKERS=N", "VIDEOS=DIR", "SIZE=NAME", "PYTHON=PATH"} <= set(targets)
 
 
 def test_the_stages_and_networks_of_the_tables_exist():
