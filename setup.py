@@ -29,7 +29,6 @@ setup(
     package_data={
         "arch": ["aliases.toml"],
         "pvvae.stored": ["*.json"],
-        "pvvae.workflows.study.spec": ["*.json"],
         "launchers.configs": ["**/*.yaml", "**/*.csv", "shipped.txt"],
         "pvvae.pretrained": ["models/*", "models/*/*", "models/*/*/*"],
         "pvvae.workflows.pages": ["*.css", "*.js"],

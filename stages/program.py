@@ -15,7 +15,7 @@ import stages
 from arch.registry import file_name, load_plugin
 from pvvae import config as codec
 from pvvae.config.codec import with_defaults
-from pvvae.config.layers import Change, config_changes, found_at, typed_changes
+from pvvae.config.layers import Change, config_changes, found_at, merged, typed_changes
 from pvvae.errors import PASSWORD, ConfigError, one_line
 from pvvae.run.completeness import FINISHED, lost_weights
 from pvvae.run.data_seen import value_at
@@ -27,13 +27,12 @@ from pvvae.run.interface import Interface
 from pvvae.run.resume import (
     Request,
     check_same_config,
-    former_folders,
     is_done,
-    migrate,
     request_of,
     stored_settings,
 )
 from pvvae.run.trust import check_stored_vae, stored_plugins
+from pvvae.stored.runs import migrate
 
 _NOT_STAGES = ("program", "__main__")
 _RUN_KEYS = ("vae", "predictor", "control", "teacher", "init", "latents", "latte", "samples")
@@ -61,7 +60,7 @@ def load(path: Path, overrides: Sequence[str]) -> tuple[Callable[[Any], None], A
         ConfigError: for anything wrong with the file or the overrides.
     """
     data, sets = _read_yaml(path), codec.read_overrides(overrides)
-    return decode(_with_own_rate(codec.apply_values(data, sets), path, sets)[0], path)
+    return decode(_with_own_rate(merged(data, typed_changes(sets)).plain, path, sets)[0], path)
 
 
 def stored_config(run: Path, overrides: Sequence[str] = ()) -> Any:
@@ -184,9 +183,8 @@ def run_folder(path: Path, sets: Mapping[str, Any]) -> Path:
 
 
 def _read(path: Path, sets: Mapping[str, Any]) -> tuple[dict[str, Any], Request]:
-    data = codec.apply_values(_read_yaml(path), sets)
-    request = request_of(path, sets, run=Path(str(data.get("run"))))
-    return data | former_folders(data, request.stated), request
+    data = merged(_read_yaml(path), typed_changes(sets)).plain
+    return data, request_of(path, sets, run=Path(str(data.get("run"))))
 
 
 def _read_yaml(path: Path) -> dict[str, Any]:

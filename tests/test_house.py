@@ -67,8 +67,8 @@ def test_nothing_is_there_for_tests_alone() -> None:
 
 NAME_STAGES = {
     "pvvae/run/declarations.py": "runs of earlier releases",
-    "pvvae/run/resume.py": "runs of earlier releases",
-    "pvvae/run/completeness.py": "runs of earlier releases",
+    "pvvae/stored/runs.py": "runs of earlier releases",
+    "pvvae/stored/steps.py": "runs of earlier releases",
     "pvvae/data/latents/clip_timing.py": "runs of earlier releases",
     "pvvae/stored/hashes.py": "addresses of earlier releases",
     "pvvae/workflows/plan/trials/real_steps.py": "benchmarks against earlier releases",

@@ -45,7 +45,7 @@ from launchers.recipe.sizes import MOST_GPUS, Size, read_size
 from launchers.slurm.queue import last_line
 from pvvae import config as codec
 from pvvae.config.codec import shipped_name
-from pvvae.config.layers import as_begun, config_files, file_change, is_from_former_release
+from pvvae.config.layers import Change, config_files, file_change, overrulings, typed_changes
 from pvvae.config.overrides import dotted, write_override
 from pvvae.errors import ConfigError, one_line
 from pvvae.files import write_json
@@ -56,6 +56,7 @@ from pvvae.run.outdated import why_outdated
 from pvvae.run.processes import STOPPED
 from pvvae.run.progress import LOG, PLACE, log_line
 from pvvae.run.resume import forbidden_changes
+from pvvae.stored import begun
 from pvvae.workflows.study.runs.journal import JOURNAL, Attempt, Journal
 from stages import program
 
@@ -187,7 +188,9 @@ def _moved_stage(stage: Stage, old: Path, new: Path) -> Stage:
 
 def _stages(commands: Sequence[Command]) -> list[Stage]:
     own = (one for one in commands if isinstance(one, StageCommand))
-    return [Stage(one.config, one.sets, changes=tuple(one.changes)) for one in own]
+    return [
+        Stage(one.config).under(*one.changes or [Change("design", "", one.sets)]) for one in own
+    ]
 
 
 def _commands(
@@ -466,18 +469,47 @@ def read_pipeline(path: Path, overrides: Sequence[str] = (), *, on_slurm: bool =
         ConfigError: if the file cannot be read as a pipeline, or has words that no command has; or
             for an override that nothing takes.
     """
-    pipeline, lacks = as_begun(partial(_read, path, overrides, on_slurm=on_slurm), _began_formerly)
-    notes = (f"{pipeline.folder}: {lacks}",) if lacks else ()
-    return replace(pipeline, notes=(*pipeline.notes, *notes))
+    read = partial(_read, path, on_slurm=on_slurm)
+    pipeline = read(overrides)
+    stages = [one for one in pipeline.commands if isinstance(one, StageCommand)]
+    if not (releases := begun.former_releases(run / PROVENANCE for run in _begun_runs(stages))):
+        return pipeline
+
+    def words_of(release: begun.Release) -> list[str]:
+        return [*overrides, *begun.former_values(_overrulings(stages), release)]
+
+    words = begun.as_begun(overrides, releases, words_of, lambda words: _runs_kept(read(words)))
+    if list(words) == list(overrides):
+        return pipeline
+    then = read(words)
+    return replace(then, notes=(*then.notes, begun.note(then.folder, overrides, words)))
 
 
-def _began_formerly(pipeline: Pipeline) -> bool:
-    """Whether a release before 0.8.0 began this pipeline, with exactly these settings."""
+def _begun_runs(stages: Sequence[StageCommand]) -> Iterator[Path]:
+    for stage in stages:
+        with suppress(ConfigError):  # its job reports a config that cannot be read
+            if is_begun(run := program.run_folder(stage.config, stage.sets)):
+                yield run
+
+
+def _overrulings(stages: Sequence[StageCommand]) -> Iterator[Change]:
+    """The changes that overrule values of ours, by the pipeline's overrides that restore those."""
+    for stage in stages:
+        with suppress(ConfigError):
+            # Without a size, a stage chooses its optimizer's rate when it starts.
+            plain = codec.apply_values(codec.read_yaml(stage.config), stage.sets)
+            typed = [*program.changes_in(stage.config), *typed_changes(stage.sets)]
+            rate = program.own_rate(plain, stage.config, typed)[0]
+            name = Path(str(plain.get("run"))).name
+            for one in overrulings([*stage.changes, rate]):
+                yield replace(one, overrules={f"{name}.{k}": v for k, v in one.overrules.items()})
+
+
+def _runs_kept(pipeline: Pipeline) -> int:
+    """The number of runs that have begun with the settings that the pipeline gives them."""
     jobs = (stage_job(one) for one in pipeline.commands if isinstance(one, StageCommand))
-    begun = {Path(job.name): job for job in jobs if job.plain and is_begun(Path(job.name))}
-    return any(is_from_former_release(run / PROVENANCE) for run in begun) and not any(
-        forbidden_changes(run, job.plain, job.config) for run, job in begun.items()
-    )
+    runs = ((Path(job.name), job) for job in jobs if job.plain and is_begun(Path(job.name)))
+    return sum(not forbidden_changes(run, job.plain, job.config) for run, job in runs)
 
 
 def _read(path: Path, overrides: Sequence[str], *, on_slurm: bool) -> Pipeline:

@@ -3,7 +3,7 @@
 Begin with ``apply_recipe`` in ``recipe.py``, which turns variables such as ``videos=`` and
 ``size=`` into a ``Recipe``: each stage's overrides, and the commands that prepare the data.
 ``rules.py`` lists what the size and the variables set, layer by layer. ``keys.py`` defines
-``Stage``, in which the user's values win, and decides which stages a ``key.path=value`` reaches.
+``Stage``, which collects those changes, and decides which stages a ``key.path=value`` reaches.
 ``ends.py`` lets a pipeline start from a model, and stop at a stage.
 
 ``sizes.py`` reads the files in ``configs/sizes``, and ``overfit.py`` handles ``size=overfit``.

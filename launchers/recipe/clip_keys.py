@@ -5,7 +5,6 @@ Resolutions that would enlarge the user's videos are dropped.
 
 import re
 from collections.abc import Collection, Iterator, Mapping, Sequence
-from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
@@ -14,11 +13,10 @@ import numpy as np
 from numpy.typing import NDArray
 
 from launchers.recipe.keys import Stage, keys_for
-from pvvae import formats
 from pvvae.errors import ConfigError, quoted
 from pvvae.run.data_seen import value_at
-from pvvae.run.declarations import read_provenance
 from pvvae.run.folder import is_begun, read_config
+from pvvae.stored.begun import had_shared_clip_keys
 
 # --- Resolution
 
@@ -152,8 +150,6 @@ def _of(bucket: Mapping[str, Any]) -> Resolution:
 
 RATES = ("fps", "frame_stride")
 UNSET_RATES = {"fps": None, "frame_stride": 1}
-EARLIER_RELEASES = ("0.1.", "0.2.", "0.3.", "0.4.")
-"""The versions in which ``fps=`` and its like reached only stages with exactly that key."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -204,8 +200,9 @@ def with_shared(stage: Stage, values: Mapping[str, Any], *, stated: Collection[s
     # Other stages read the crops again with their own stride.
     if stage.output == "crops" and isinstance(stride := values.get("frame_stride"), int):
         sets["frames"] = Reading(frames=stage.load().frames, stride=stride).span
-    stored = _of_earlier_release(stage)
-    if stored is not None:  # it continues as it began, and `disagreement` says so
+    run = Path(str(stage.plain.get("run")))
+    if not stage.label and is_begun(run) and not had_shared_clip_keys(run):
+        stored = read_config(run)  # it continues as it began, and `disagreement` says so
         sets = {key: value for key, value in sets.items() if value_at(stored, key) == value}
     return stage.with_sets(sets)
 
@@ -286,15 +283,6 @@ def _stage_named_by(stage: Stage, key: str, stages: Sequence[Stage]) -> Stage | 
     """The stage whose run ``key`` names, either by its folder or as ``$STAGE`` in a study."""
     name = stage.plain.get(key)
     return next((s for s in stages[::-1] if name in (s.plain.get("run"), f"${s.label}")), None)
-
-
-def _of_earlier_release(stage: Stage) -> dict[str, Any] | None:
-    run = Path(str(stage.plain.get("run")))
-    with suppress(ConfigError):
-        if is_begun(run) and not stage.label:
-            version = str(read_provenance(run).get(formats.RELEASE_KEY, "0.1.0"))
-            return read_config(run) if version.startswith(EARLIER_RELEASES) else None
-    return None
 
 
 CAMERA_MOTION = "camera_motion"

@@ -8,7 +8,7 @@ from typing import Any
 
 from launchers.recipe.keys import Stage, keys_for
 from pvvae import config as codec
-from pvvae.config.layers import Change, user_wins
+from pvvae.config.layers import Change
 from pvvae.errors import ConfigError, prefixed, quoted
 from pvvae.run.data_seen import value_at
 from pvvae.run.folder import is_run, read_config, run_of
@@ -21,10 +21,9 @@ OF_THE_NETWORK = ("backbone", "latent", "images")
 
 
 def given_models(words: Sequence[str]) -> list[str]:
-    """Which of ``init`` and ``vae`` name a model. Before 0.8.0, both were ordinary keys."""
+    """Which of ``init`` and ``vae`` name a model."""
     pairs = dict(word.partition("=")[::2] for word in words)
-    given = (name for name in (INIT, VAE) if pairs.get(name, "null") != "null")
-    return [name for name in given if user_wins(name, pairs[name])]
+    return [name for name in (INIT, VAE) if pairs.get(name, "null") != "null"]
 
 
 def check_start(variables: Mapping[str, str], *, is_test: bool) -> None:
@@ -129,7 +128,7 @@ def from_model(
         sets = dict.fromkeys([INIT] if stage is first else _reading(stage, runs), model)
         if "predictor" in sets and not Path(text, "predictive").is_dir():
             sets["predictor"] = None  # the VAE predicts for itself, if it can
-        return stage.under(Change("variable", f"{name}={text}", sets, "variable"))
+        return stage.under(Change("variable", f"{name}={text}", sets, "variable", after="design"))
 
     return [s if n in skipped else connected(s) for n, s in enumerate(stages)], skipped
 
@@ -179,7 +178,8 @@ def until(stages: Sequence[Stage], name: str) -> tuple[list[Stage], int, set[int
         missing = _reading(stage, list(skipped.values()))
         if stage.output == "reconstruction_scores" and vaes and {*missing} <= {VAE, "predictor"}:
             sets = {key: vaes[-1] if key == VAE else None for key in missing}
-            found[number] = stage.under(Change("variable", f"until={name}", sets, "variable"))
+            change = Change("variable", f"until={name}", sets, "variable", after="derived")
+            found[number] = stage.under(change)
         elif missing or not stage.output.endswith("scores"):
             skipped[number] = stage.plain["run"]
     return found, last, set(skipped)

@@ -2,13 +2,12 @@
 
 import dataclasses
 import difflib
-import itertools
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, replace
 from functools import cached_property
 from pathlib import Path
-from typing import Annotated, Any, Literal, Union, get_args, get_origin
+from typing import Annotated, Any, Union, get_args, get_origin
 
 from arch import ranges, registry
 from pvvae import config as codec
@@ -16,13 +15,12 @@ from pvvae.config.deepspeed_file import DEEPSPEED_KEY
 from pvvae.config.layers import (
     COMMAND_LINE,
     Change,
+    Conflict,
     Layer,
-    found_at,
-    since_when,
-    user_wins,
-    users_values,
+    Settings,
+    merged,
 )
-from pvvae.config.overrides import dotted, expanded, write_override
+from pvvae.config.overrides import dotted, expanded
 from pvvae.errors import ConfigError, quoted
 from pvvae.run.interface import Interface, Output
 from stages import program
@@ -30,36 +28,39 @@ from stages import program
 ANY = "*"
 """The wildcard for the keys of a mapping in which the user chooses the names."""
 ALL_KEYS = ("",)
-LEFT_TO_US = ("denoiser.latent_channels",)
-"""Keys whose null asks for the value that fits."""
-Conflict = Literal["yield", "skip", "refuse"]
-"""What a change of ours does if it meets a value of the user's. It yields in that key, is skipped
-as a whole, or refuses that value."""
 
 
 @dataclass(frozen=True)
 class Stage:
-    """A stage's config file, and the overrides that it has so far."""
+    """A stage's config file, and the changes that have been collected for it so far."""
 
     config: Path
-    sets: Mapping[str, Any] = field(default_factory=dict)
+    given: tuple[Change, ...] = ()
     label: str = ""
     """A further name by which keys can address it."""
     latent: str | None = None
     """The latent of its VAE, such as ``t4s8c16``, if a variable or a study's factor chooses one."""
     network: str | None = None
     """A value of ``backbone=`` that a study's factor chooses for this stage."""
-    changes: tuple[Change, ...] = field(default=(), compare=False, repr=False)
-    """The places that ``sets`` came from, in order."""
-
-    def __post_init__(self) -> None:
-        if self.sets and not self.changes:
-            object.__setattr__(self, "changes", (Change("design", "", self.sets),))
 
     @cached_property
+    def _settings(self) -> Settings:
+        return merged(codec.read_yaml(self.config), self.given, name=self.label)
+
+    @property
     def plain(self) -> dict[str, Any]:
         """The config as plain data, without defaults."""
-        return codec.apply_values(codec.read_yaml(self.config), self.sets)
+        return self._settings.plain
+
+    @property
+    def sets(self) -> Mapping[str, Any]:
+        """The overrides that its changes come to."""
+        return self._settings.sets
+
+    @property
+    def changes(self) -> tuple[Change, ...]:
+        """The places that ``sets`` came from, in order."""
+        return self._settings.changes
 
     @property
     def kind(self) -> str:
@@ -90,53 +91,12 @@ class Stage:
 
     def with_sets(self, sets: Mapping[str, Any]) -> Stage:
         """The stage with further overrides, which are applied after those that it has."""
-        return self._with(Change("design", "", sets))
+        return self.under(Change("design", "", sets, "variable", after="derived"))
 
-    def _with(self, change: Change) -> Stage:
-        if not change.sets:
-            return self
-        sets: dict[str, Any] = {}
-        for key, value in change.sets.items():
-            # A section is merged with an earlier one, which must therefore stay.
-            merges = isinstance(value, Mapping) and isinstance(self.sets.get(key), Mapping)
-            sets |= dotted(value, f"{key}.") if merges and "name" not in value else {key: value}
-        kept = {key: value for key, value in self.sets.items() if key not in sets}
-        return replace(self, sets=kept | sets, changes=(*self.changes, change))
-
-    def under(self, *changes: Change, on_conflict: Conflict = "yield") -> Stage:
-        """Apply changes in order. This is where the user's values win over ours.
-
-        Raises:
-            ConfigError: if a change that cannot yield would replace a value of the user's.
-        """
-        stage = self
-        for change in changes:
-            before, stage = stage, stage._with(change)
-            lost = before._lost_in(stage) if change.author == "us" and change.sets else {}
-            for path, given in lost.items():
-                if on_conflict == "skip":
-                    stage = before
-                elif on_conflict == "refuse":
-                    word = write_override(path, found_at(before.plain, path))
-                    raise ConfigError(
-                        f"{given.source}: {self.label or self.kind} cannot have {word}, since "
-                        f"{change.source}; change it, or leave it out"
-                    )
-                else:
-                    key = _outermost_lost(path, stage.plain)
-                    stage = stage._with(replace(given, sets={key: found_at(before.plain, key)}))
-        return stage
-
-    def _lost_in(self, after: Stage) -> dict[str, Change]:
-        if not any(change.author == "user" for change in self.changes):
-            return {}
-        return {
-            path: change
-            for path, change in users_values(self.changes, self.plain).items()
-            if found_at(after.plain, path) != (value := found_at(self.plain, path))
-            and not (value is None and path in LEFT_TO_US)
-            and user_wins(path, value, since=since_when(path, change))
-        }
+    def under(self, *changes: Change) -> Stage:
+        """The stage with further changes."""
+        given = tuple(change for change in changes if change.sets or change.overrules)
+        return replace(self, given=self.given + given) if given else self
 
     def load(self) -> Any:
         """The decoded config.
@@ -145,12 +105,6 @@ class Stage:
             ConfigError: for anything wrong with the file or the overrides.
         """
         return program.decode(self.plain, self.config)[1]
-
-
-def _outermost_lost(path: str, after: Mapping[str, Any]) -> str:
-    """The path, or the section around it if that has been turned off as a whole."""
-    sections = itertools.accumulate(path.split(".")[:-1], lambda above, key: f"{above}.{key}")
-    return next((one for one in sections if found_at(after, one) is None), path)
 
 
 @dataclass(frozen=True)
@@ -163,16 +117,16 @@ class Rule:
     decides: tuple[str, ...] = ()
     """The beginnings of the keys that the user has asked for by naming this rule's variable."""
     on_conflict: Conflict = "yield"
+    after: Layer | None = None
 
     def __call__(self, stage: Stage) -> Stage:
         """The stage under this rule."""
-        for added in self.apply(stage).changes[len(stage.changes) :]:
+        ours = Change(self.layer, self.source, {}, on_conflict=self.on_conflict, after=self.after)
+        for added in self.apply(stage).given[len(stage.given) :]:
             asked = {k: v for k, v in added.sets.items() if k.startswith(self.decides)}
             implied = {k: v for k, v in added.sets.items() if k not in asked}
             stage = stage.under(
-                Change(self.layer, self.source, asked, "variable"),
-                Change(self.layer, self.source, implied),
-                on_conflict=self.on_conflict,
+                replace(ours, sets=asked, author="variable"), replace(ours, sets=implied)
             )
         return stage
 
@@ -206,15 +160,14 @@ def with_keys(
         unused = {key: value for key, value in unused.items() if key not in reaching}
         sets = _overrides(stage, keys, reaching)
         from_file = {key: value for key, value in sets.items() if key not in reaching.values()}
-        for key in (key for key, path in reaching.items() if path == DEEPSPEED_KEY):
-            # This records all that the file says, including the values that typed keys replace.
-            whole = Change(
-                "key", DEEPSPEED_KEY, _overrides(stage, keys, {key: DEEPSPEED_KEY}), "user"
-            )
-            stage = replace(stage, changes=(*stage.changes, whole))
-        stage = stage.under(Change("key", COMMAND_LINE, sets, "user"))
-        named = (Change("key", DEEPSPEED_KEY, from_file, "user"),) * bool(from_file)
-        changed.append(replace(stage, changes=stage.changes + named))
+        file = Change("key", DEEPSPEED_KEY, from_file, "user", applies=False)
+        # These record all that a file says, including the values that typed keys replace.
+        whole = (
+            replace(file, sets=_overrides(stage, keys, {key: path}))
+            for key, path in reaching.items()
+            if path == DEEPSPEED_KEY
+        )
+        changed.append(stage.under(*whole, Change("key", COMMAND_LINE, sets, "user"), file))
     if unused:
         raise ConfigError(_unknown(next(iter(unused)), changed, variables))
     return changed

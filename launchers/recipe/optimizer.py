@@ -11,8 +11,8 @@ from typing import Any
 from arch import registry
 from launchers.recipe.clip_keys import buckets
 from launchers.recipe.keys import Stage
-from launchers.recipe.sizes import Size, SizeFiles, read_size
-from pvvae.config.layers import found_at, is_corrected
+from launchers.recipe.sizes import Size, SizeFiles
+from pvvae.config.layers import found_at
 from pvvae.config.overrides import dotted, expanded
 from pvvae.errors import ConfigError
 from stages import program
@@ -28,11 +28,7 @@ def chosen_optimizer(variables: Mapping[str, str]) -> str | None:
 
 def named_optimizer(variables: Mapping[str, str], keys: Mapping[str, Any]) -> Any:
     """The optimizer that the command line names for all stages, in whichever way, if any."""
-    plain = keys.get("optimizer.name", variables.get("optimizer"))
-    named = dotted(expanded(keys, {"stage": None})).get("optimizer.name", plain)
-    if named == plain or not read_size(variables.get("size") or "full").overfit:
-        return named
-    return named if is_corrected(f"the test's settings for {named}") else plain
+    return dotted(expanded(keys, {"stage": None})).get("optimizer.name", variables.get("optimizer"))
 
 
 def with_own_rates(stages: Sequence[Stage], files: SizeFiles) -> tuple[list[Stage], list[str]]:

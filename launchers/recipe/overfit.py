@@ -13,6 +13,7 @@ from launchers.recipe.recipe import PREPARE, Recipe, apply_recipe
 from launchers.recipe.sizes import read_size
 from pvvae.config import read_overrides
 from pvvae.config.codec import SHIPPED_CONFIGS
+from pvvae.config.layers import Change
 from pvvae.errors import ConfigError
 from pvvae.run.interface import Output
 from pvvae.toy.shapes import BALLS
@@ -95,7 +96,7 @@ def _longer(stage: Stage) -> Stage:
 
 
 def _shared(kind: str, sets: Mapping[str, Any]) -> Stage:
-    return Stage(SHIPPED_CONFIGS / "shared" / f"{kind}.yaml", sets)
+    return Stage(SHIPPED_CONFIGS / "shared" / f"{kind}.yaml", (Change("design", "", sets),))
 
 
 def _source_keys(variables: Mapping[str, str]) -> dict[str, Any]:

@@ -55,7 +55,7 @@ from launchers.recipe.sizes import (
 )
 from pvvae.config import read_overrides
 from pvvae.config.codec import find_config
-from pvvae.config.layers import Change, user_wins
+from pvvae.config.layers import Change
 from pvvae.config.overrides import dotted
 from pvvae.data.video.crops import ENLARGEMENT
 from pvvae.errors import ConfigError, said_of
@@ -241,12 +241,12 @@ class _Layers:
         """The variables that build on the final network and buckets, and so follow the keys."""
         if stage.latent:
             typed = dotted(keys_for(stage, self.keys, names=self.names))
-            yield Rule(
-                "variable", f"{LATENT}={stage.latent}", partial(with_latent, typed=typed), ALL_KEYS
-            )
+            apply = partial(with_latent, typed=typed)
+            yield Rule("variable", f"{LATENT}={stage.latent}", apply, ALL_KEYS, after="key")
         if shared := clip_keys.shared_values(self.size.keys(None), self.keys):
             apply = partial(clip_keys.with_shared, values=shared, stated=self._stated(design))
-            yield Rule("variable", " ".join(f"{k}={v}" for k, v in shared.items()), apply, ALL_KEYS)
+            source = " ".join(f"{key}={value}" for key, value in shared.items())
+            yield Rule("variable", source, apply, ALL_KEYS, after="key")
 
     def _stated(self, design: Stage) -> set[str]:
         """The keys that a shared length or frame rate does not replace."""
@@ -267,7 +267,7 @@ def _check_optimizer(
     name = variables.get("optimizer")
     used = {s.plain["optimizer"].get("name", PAPERS) for s in stages if s.plain.get("optimizer")}
     is_typed = any(key.endswith("optimizer.name") for key in keys)
-    if name and name not in used and not is_typed and user_wins("optimizer", name):
+    if name and name not in used and not is_typed:
         places = (one for stage in stages for one in stage.changes[::-1])
         source = next((one.source for one in places if "optimizer.name" in dotted(one.sets)), "")
         where = f", as {source} does" if source and not source.startswith("optimizer=") else ""

@@ -21,7 +21,7 @@ from launchers.recipe.optimizer import (
 )
 from launchers.recipe.sizes import Size, SizeFiles
 from pvvae import config as codec
-from pvvae.config.codec import SHIPPED_CONFIGS, find_config
+from pvvae.config.codec import SHIPPED_CONFIGS, find_config, shipped_name
 from pvvae.config.layers import (
     Change,
     Layer,
@@ -29,9 +29,7 @@ from pvvae.config.layers import (
     config_files,
     file_change,
     found_at,
-    is_ours,
     overlap,
-    user_wins,
     users_values,
 )
 from pvvae.config.overrides import dotted
@@ -55,7 +53,7 @@ def sized(stages: Sequence[Stage], files: SizeFiles, variables: Mapping[str, str
     """
     bare = [_with_network(_bare(stage), variables) for stage in stages]
     main = backbone_of(bare).plain["backbone"]
-    file = next((str(path) for path, _ in files.files[::-1] if not is_ours(path)), None)
+    file = next((str(path) for path, _ in files.files[::-1] if not shipped_name(path)), None)
     names = set(program.names())
     if file:  # a study may lack stages that the size names
         absent = names - {stage.kind for stage in stages}
@@ -80,9 +78,9 @@ def _bare(stage: Stage) -> Stage:
     A value that a copy of the paper's config merely repeats is ours, and so is a run's config. In a
     file that extends the paper's config, every value is the user's.
     """
-    stage = replace(stage, sets={}, changes=())
-    in_run = is_run(stage.config.parent)
-    if (in_run and stage.config.name == "config.yaml") or is_ours(stage.config, misplaced=in_run):
+    stage = replace(stage, given=())
+    is_stored = stage.config.name == "config.yaml" and is_run(stage.config.parent)
+    if is_stored or shipped_name(stage.config):
         return stage
     papers = [SHIPPED_CONFIGS / network / f"{stage.kind}.yaml" for network in ("cnn", "vit")]
     bases = {file.resolve() for file, _ in config_files(stage.config)}
@@ -98,7 +96,7 @@ def _bare(stage: Stage) -> Stage:
         replace(one, sets={k: v for k, v in dotted(one.sets).items() if is_edited(k, v)})
         for one in mine
     )
-    return replace(stage, changes=tuple(edits))
+    return stage.under(*(replace(one, applies=False) for one in edits))
 
 
 def _with_network(stage: Stage, variables: Mapping[str, str]) -> Stage:
@@ -113,12 +111,11 @@ def _with_network(stage: Stage, variables: Mapping[str, str]) -> Stage:
     stage = stage.under(Change("config", source, sets, "variable"))
     if not name or name in NETWORKS or "backbone" not in sets:
         return stage
-    stated = []
     for file, data in config_files(find_config(name)):
         own = data.get("backbone") or {}
         own = sets["backbone"] if program.LIKE in own else own
-        stated.append(file_change("config", file, {"backbone": own}))
-    return replace(stage, changes=(*stage.changes, *stated))
+        stage = stage.under(replace(file_change("config", file, {"backbone": own}), applies=False))
+    return stage
 
 
 # --- The variables
@@ -170,12 +167,12 @@ def resolution_rule(variables: Mapping[str, str]) -> Rule:
 
 def with_design(stage: Stage, design: Stage, variables: Mapping[str, str]) -> Stage:
     """Apply a pipeline's line or a study's stage, whose own sizes give way to ``resolution=``."""
-    stage = stage.under(*design.changes)
+    stage = stage.under(*(replace(one, after="design") for one in design.changes))
     stated = {key.rpartition(".")[2] for key in dotted(design.sets)}
     mine = {key.rpartition(".")[2] for key in users_values(design.changes, stage.plain)}
     if RESOLUTION in variables and (stated - mine) & {"buckets", "height", "width"}:
-        resized = resolution_rule(variables)(stage)
-        if resized.plain != stage.plain and user_wins(RESOLUTION, variables[RESOLUTION]):
+        resized = replace(resolution_rule(variables), after="design")(stage)
+        if resized.plain != stage.plain:
             return resized
     return stage
 

@@ -11,7 +11,7 @@ from arch.ranges import Count, Share
 from launchers.recipe.keys import Stage, keys_for
 from pvvae import config as codec
 from pvvae.config.codec import SHIPPED_CONFIGS, find_config
-from pvvae.config.layers import Change, config_files, file_change, found_at, user_wins
+from pvvae.config.layers import ABSENT, Change, config_files, file_change, found_at
 from pvvae.config.overrides import dotted
 from pvvae.errors import ConfigError, quoted
 from stages import program
@@ -150,8 +150,8 @@ class SizeFiles:
             keys.pop("data.buckets", None)  # these are clips
         for change in list(by_section(keys, mine)):
             lost = {k: v for k, v in change.sets.items() if v not in ({}, found_at(stage.plain, k))}
-            sets = {key: value for key, value in lost.items() if user_wins(key, value)}
-            stage = stage.under(replace(change, sets=sets))
+            ours = {k: v for k in lost if (v := found_at(stage.plain, k)) is not ABSENT}
+            stage = stage.under(replace(change, sets=lost, overrules=ours))
         return stage
 
 

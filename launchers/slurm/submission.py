@@ -36,6 +36,7 @@ from pvvae.accelerator import CHOSEN
 from pvvae.config.reading import read_object
 from pvvae.errors import ConfigError
 from pvvae.files import names_in, write_json
+from pvvae.stored.steps import upgraded
 
 # --- Calling sbatch, and handling its refusals
 
@@ -260,13 +261,10 @@ class _Submission:
     def __init__(self, path: Path, queue: dict[str, Queued]) -> None:
         self.path, self.queue, note = path, queue, path.with_name(GUARD)
         self.guard = formats.check(read_object(note), note) if note.is_file() else {}
-        self.records = {record["name"]: record for record in read_jobs(path)}
+        stored = {record["name"]: record for record in read_jobs(path)}
+        self.records: dict[str, Record] = upgraded("jobs", stored)
         self._notes = path.absolute().with_name("ended")
         self._new: list[Record] = []
-        names = {record["job"]: name for name, record in self.records.items()}
-        for record in self.records.values():  # release 0.4 noted only ids
-            record.setdefault("needs", [names[j] for j in record.get("after", ()) if j in names])
-            record.setdefault("when", "afterok")
 
     @property
     def waiting(self) -> list[Record]:

@@ -7,7 +7,6 @@ measures the exact scores without I3D, so it takes the place of the stages that 
 from collections.abc import Mapping
 from dataclasses import replace
 
-from pvvae.config.layers import Rules, applies
 from pvvae.metrics.score_catalog import Better
 from pvvae.workflows.study.spec.entries import MeasureEntry, Sets, references
 from pvvae.workflows.study.spec.removal import is_users
@@ -30,14 +29,11 @@ BESIDE: Mapping[str, tuple[str, str, Better]] = {
 
 
 def with_exact_scores(study: DeclaredStudy, merged: MergedStudy) -> DeclaredStudy:
-    """The study with the path error in place of its gFVD, unless the user has asked for that.
-
-    A study that an earlier release began keeps its gFVD.
-    """
+    """The study with the path error in place of its gFVD, unless the user has asked for that."""
     ours = {n: one for n, one in study.measures.items() if not is_users(merged, "measures", n)}
     old = next((name for name, entry in ours.items() if entry.value == "fvd"), None)
     scoring = None if old is None else _scoring(study, ours[old])
-    if scoring is None or "path" in study.measures or not applies(Rules.V0_9):
+    if scoring is None or "path" in study.measures or not study.exact_scores:
         return study
     stage, sets = scoring
     path = MeasureEntry(stage=stage, of="held_out", value="path_error")

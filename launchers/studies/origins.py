@@ -2,30 +2,22 @@
 
 from collections import defaultdict
 from collections.abc import Callable, Iterator, Sequence
-from contextlib import suppress
 from dataclasses import dataclass, field, replace
-from pathlib import Path
 from typing import Any
 
 from launchers.studies.resolver import config_path, is_relative
 from pvvae.config import apply_values, read_yaml
 from pvvae.config.layers import (
     Change,
-    Rules,
     found_at,
-    is_from_former_release,
     is_placeholder,
-    since_when,
-    user_wins,
+    overrulings,
     users_values,
 )
 from pvvae.config.overrides import dotted, write_override
 from pvvae.errors import ConfigError
-from pvvae.run.declarations import PROVENANCE
-from pvvae.run.folder import read_config
-from pvvae.workflows.study.outcomes import OUTCOMES, Arm, arm_name, read_outcome
+from pvvae.workflows.study.outcomes import Arm, arm_name
 from pvvae.workflows.study.spec.entries import BASELINE, FLOPS, RATE_OF, Sets
-from pvvae.workflows.study.spec.expansion import RUNS
 from pvvae.workflows.study.spec.sections import MergedStudy
 from pvvae.workflows.study.spec.study import Study
 from pvvae.workflows.study.spec.variations import RATE
@@ -51,7 +43,7 @@ def attributed(sets: Sets, places: Sequence[Change]) -> list[Change]:
         ]
         is_whole = len({part.origin for part in parts}) == 1 or "name" in value
         changes += [replace(parts[0], sets={key: value})] if is_whole else parts
-    return changes
+    return [replace(change, after="design") for change in changes]
 
 
 @dataclass(frozen=True)
@@ -122,6 +114,25 @@ class StatedSets:
         )
         return program.own_rate(plain, path, [*program.changes_in(path), *places])
 
+    def overrulings(self) -> Iterator[Change]:
+        """The changes that overrule values of ours, by the study's overrides that restore those."""
+        yield from self.merged.overrulings()
+        for stage in (name for name, entry in self.study.stages.items() if entry.config):
+            for arm in self.study.arms:
+                for change in overrulings(self.before_factors(arm, stage)):
+                    ours = {f"{stage}.{key}": value for key, value in change.overrules.items()}
+                    yield replace(change, overrules=ours)
+                rate, _ = self.rates.get((stage, *arm.values()), (None, ""))
+                if rate and rate.overrules:
+                    yield replace(rate, overrules=self._where_named(arm, stage, rate.overrules))
+
+    def _where_named(self, arm: Arm, stage: str, sets: Sets) -> dict[str, Any]:
+        """The study's overrides that put ``sets`` beside the name of a cell's optimizer."""
+        for factor, label in reversed(list(arm.items())):
+            if "optimizer.name" in dotted(self.study.factors[factor][label].get(stage, {})):
+                return {f"factors.{factor}": {label: {stage: sets}}}
+        return {f"stages.{stage}.set.{key}": value for key, value in sets.items()}
+
     def notes(self) -> Iterator[str]:
         """Yield a line for each of the user's values that only some of its runs can take.
 
@@ -129,12 +140,11 @@ class StatedSets:
             ConfigError: for one that none can take. A size's file serves many studies, and so
                 only gets a line.
         """
-        reached, missed, since = set(), defaultdict(list), {}
+        reached, missed = set(), defaultdict(list)
         for stage in (name for name, entry in self.study.stages.items() if entry.config):
             for arm in self.study.arms:
                 for given, path, value, why in self._fates(arm, stage):
                     key = given.layer, given.source, write_override(path, value)
-                    since[key] = since_when(path, given)
                     if why:
                         missed[key].append(why)
                     else:
@@ -143,7 +153,7 @@ class StatedSets:
             (layer, source, word), why = key, "; ".join(dict.fromkeys(reasons))
             if key in reached or layer in ("size", "config"):
                 yield f"{word} does not hold in every run, since {why}"
-            elif user_wins(*word.split("=", 1), since=since[key]):
+            else:
                 raise ConfigError(
                     f"{source}: no run would have {word}, since {why}; leave it out, or change that"
                 )
@@ -175,25 +185,3 @@ class StatedSets:
     @property
     def _has_own_rows(self) -> bool:
         return any(one.author == "user" for one in self.merged.changes("factors"))
-
-
-def runs_kept(resolve: Callable[..., Any], asked: Any) -> tuple[int, int]:
-    """How many of the runs that earlier releases began are in a study, and how many of their seeds.
-
-    ``asked`` is a ``StudyRequest``, and ``resolve`` reads it again with other seeds. The answer
-    does not depend on the requested seeds, so all jobs of a study choose the same rules.
-    """
-    seeds: dict[str, Any] = {}
-    for file in asked.folder.glob(f"{RUNS}/*/*/{PROVENANCE}"):
-        if is_from_former_release(file, rules=Rules.V0_8):
-            with suppress(ConfigError):  # a damaged run is made again
-                seeds[file.parent.name] = read_config(file.parent).get("seed")
-    for file in asked.folder.glob(f"{OUTCOMES}/[!.]*.json"):
-        if is_from_former_release(file, rules=Rules.V0_8):
-            outcome = read_outcome(file)
-            seeds |= {Path(run).name: outcome.seed for run in outcome.runs.values()}
-    begun = {seed for seed in seeds.values() if isinstance(seed, int)}
-    if not begun <= {cell.seed for cell in asked.whole.cells}:
-        asked = resolve(seeds=sorted(begun), only=None)
-    runs = {task.folder.name for task in asked.whole.tasks.values()}
-    return len(runs & seeds.keys()), len(begun.intersection(asked.study.seeds))

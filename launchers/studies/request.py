@@ -13,7 +13,7 @@ from launchers.pipelines.annotations import skipping_unreadable, take_skip_unrea
 from launchers.recipe import Recipe
 from launchers.studies.equal_costs import EqualCosts, with_timing_stages
 from launchers.studies.networks import equal_of, mistake_in_network_file
-from launchers.studies.origins import StatedSets, runs_kept
+from launchers.studies.origins import StatedSets
 from launchers.studies.resolver import (
     ADAMW,
     BUDGETS,
@@ -25,10 +25,10 @@ from launchers.studies.resolver import (
     optimizer_names,
 )
 from launchers.studies.subsets import videos_for_training
-from launchers.studies.variables import has_variables, preparations_of, read_with_variables
+from launchers.studies.variables import has_variables, is_own, preparations_of, read_with_variables
 from pvvae import config as codec
 from pvvae import formats
-from pvvae.config.layers import Change, as_begun, completed, is_from_former_release
+from pvvae.config.layers import Change, completed
 from pvvae.data.latents.clip_timing import comparable_sets
 from pvvae.errors import ConfigError
 from pvvae.files import write_json
@@ -38,7 +38,9 @@ from pvvae.run.data_seen import value_at
 from pvvae.run.declarations import PROVENANCE, interface_of, read_provenance
 from pvvae.run.folder import is_finished, read_config
 from pvvae.run.outdated import changes_under
-from pvvae.run.resume import MIGRATED, bound
+from pvvae.run.resume import bound
+from pvvae.stored import begun
+from pvvae.stored.runs import MIGRATED
 from pvvae.workflows.plan.measured import is_option
 from pvvae.workflows.study.outcomes import OUTCOMES, Arm, read_outcomes
 from pvvae.workflows.study.runs.journal import Journal
@@ -283,14 +285,40 @@ def read(
     Raises:
         ConfigError: for anything wrong with the file or with the configs that it names.
     """
-    resolve = partial(_with_or_without_added, path, overrides, seeds=seeds, only=only)
-    asked, lacks = as_begun(resolve, _began_formerly, kept=partial(runs_kept, resolve))
-    return replace(asked, notes=(*asked.notes, f"{asked.folder}: {lacks}")) if lacks else asked
+    asked = _with_or_without_added(path, overrides, seeds=seeds, only=only)
+    patterns = f"{OUTCOMES}/[!.]*.json", f"{RUNS}/*/*/{PROVENANCE}"
+    releases = begun.former_releases(file for one in patterns for file in asked.folder.glob(one))
+    if not releases:
+        return asked
+    runs = _begun_runs(asked.folder)
+    # All jobs of a study must choose alike, whichever seeds they are asked for.
+    their_seeds = sorted({seed for seed in runs.values() if isinstance(seed, int)})
+    resolve = partial(_with_or_without_added, path, seeds=their_seeds or None, only=None)
+
+    def words_of(release: begun.Release) -> list[str]:
+        words = begun.study_words(overrides, release, has_variables=not all(map(is_own, overrides)))
+        stated = resolve(words).stated
+        return [*words, *begun.former_values(stated.overrulings() if stated else (), release)]
+
+    def kept(words: Sequence[str]) -> int:
+        return len({task.folder.name for task in resolve(words).whole.tasks.values()} & runs.keys())
+
+    words = begun.as_begun(overrides, releases, words_of, kept)
+    then = _with_or_without_added(path, words, seeds=seeds, only=only)
+    if (then.whole.tasks.keys(), then.seeds) == (asked.whole.tasks.keys(), asked.seeds):
+        return asked
+    note = begun.note(asked.folder, overrides, words)
+    return replace(then, overrides=asked.overrides, notes=(*then.notes, note))
 
 
-def _began_formerly(asked: StudyRequest) -> bool:
-    patterns = f"{OUTCOMES}/*.json", f"{RUNS}/*/*/{PROVENANCE}"
-    return any(is_from_former_release(file) for one in patterns for file in asked.folder.glob(one))
+def _begun_runs(folder: Path) -> dict[str, Any]:
+    """The seed of each run that has begun or has an outcome, by the name of its folder."""
+    seeds: dict[str, Any] = {}
+    for run in (folder / RUNS).glob("[!.]*/[!.]*"):
+        with suppress(ConfigError):  # a damaged run is made again
+            seeds[run.name] = read_config(run).get("seed")
+    outcomes = read_outcomes(folder)
+    return seeds | {Path(run).name: one.seed for one in outcomes for run in one.runs.values()}
 
 
 def _with_or_without_added(
@@ -317,8 +345,8 @@ def _with_or_without_added(
 def _has_other_runs(asked: StudyRequest) -> bool:
     """Whether the study's folder has a run, or the outcome of one, that is not in this design."""
     used = {Path(run).name for one in read_outcomes(asked.folder) for run in one.runs.values()}
-    begun = {path.name for path in (asked.folder / RUNS).glob("[!.]*/[!.]*")}
-    return bool((used | begun) - {task.folder.name for task in asked.whole.tasks.values()})
+    there = {path.name for path in (asked.folder / RUNS).glob("[!.]*/[!.]*")}
+    return bool((used | there) - {task.folder.name for task in asked.whole.tasks.values()})
 
 
 def _has_own_runs(design: StudyRequest, other: StudyRequest) -> bool:

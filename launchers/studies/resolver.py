@@ -16,13 +16,12 @@ from launchers import cli
 from launchers.shipped_configs import config_named
 from pvvae import config as codec
 from pvvae import formats
-from pvvae.config.layers import Rules, applies
 from pvvae.config.reading import read_object
 from pvvae.errors import ConfigError, quoted
 from pvvae.run.declarations import declared_inputs, interface_of
 from pvvae.run.fingerprints import fingerprint
 from pvvae.run.interface import NETWORKS
-from pvvae.stored.hashes import without_added_defaults
+from pvvae.stored.hashes import as_in_budgets, without_added_defaults
 from pvvae.workflows.study.outcomes import Arm, arm_name
 from pvvae.workflows.study.spec.entries import (
     BASELINE,
@@ -350,7 +349,7 @@ class CellSets:
         earlier = self._encoders(arm, plain.get("latents"))
         content = [_counted(one) for one in (plain, *earlier.values())]
         name, code = _name_of(content), self._resolver.code(stage, sets)
-        if code and (name not in self.counts or applies(Rules.V0_9)):
+        if code and (name not in self.counts or self._study.hash_plugins):
             name = _name_of([*content, code])  # an edit of a plugin may change its FLOPs
         names = [name]
         if self.count_optimizer:
@@ -412,8 +411,5 @@ def _cnn_of(plain: Mapping[str, Any]) -> Mapping[str, Any]:
 def _counted(plain: Mapping[str, Any]) -> dict[str, Any]:
     """A config without the keys that do not affect its FLOPs."""
     rest = {key: value for key, value in plain.items() if key not in UNCOUNTED}
-    if other := rest.get("discriminator_optimizer"):  # budgets of 0.4.0 were stored without a name
-        rest["discriminator_optimizer"] = {k: v for k, v in other.items() if k != "name"}
-    # The budgets of 0.5.0 were stored without this key.
-    data = {k: v for k, v in plain.get("data", {}).items() if k != "held_out_camera_motion"}
-    return rest | {"data": {**data, "train": None, "held_out": None}}
+    data = {**plain.get("data", {}), "train": None, "held_out": None}
+    return as_in_budgets(rest | {"data": data})

@@ -28,11 +28,8 @@ from pvvae.addresses import is_remote
 from pvvae.config.codec import shipped_name
 from pvvae.config.layers import (
     Change,
-    Rules,
-    applies,
     config_files,
     found_at,
-    user_wins,
     users_values,
 )
 from pvvae.data.shards.index import ShardIndex
@@ -189,7 +186,7 @@ def read_with_variables(path: Path, words: Sequence[str]) -> tuple[Study, Stated
     given = dict(declared)
     nested = codec.apply_overrides({}, own).get("variables")
     for name, value in nested.items() if isinstance(nested, Mapping) else ():
-        if name in ("size", "videos") and given.get(name) != value and user_wins(name, value):
+        if name in ("size", "videos"):
             given[name] = value
     given |= typed
     asked = _kind_of(str(given.get("size", "full")), path)
@@ -264,13 +261,13 @@ def read_with_variables(path: Path, words: Sequence[str]) -> tuple[Study, Stated
 def _inherits_section(path: Path) -> bool:
     """Whether ``with_variables`` is ours, and so serves a file that names its videos itself."""
     files = [file for file, data in config_files(path) if data.get("with_variables")]
-    return bool(files) and all(map(shipped_name, files)) and applies(Rules.V0_9)
+    return bool(files) and all(map(shipped_name, files))
 
 
 def _kind_of(size: str, study: Path) -> str:
     """The name under which a study's sections apply to a size.
 
-    A study of an earlier release may have a section that is named after the user's own size file.
+    A study may also have a section that is named after the user's own size file.
     """
     with prefixed(str(study)):
         kind, stem = read_size(size or "full").kind or "", size_label(size)
@@ -280,10 +277,8 @@ def _kind_of(size: str, study: Path) -> str:
     parts = [plain, *(plain.get(key) for key in ("with_variables", "with_balls"))]
     sections = (found_at(part, key) for part in parts for key in ("sizes", "with_size"))
     labels = [label for one in sections if isinstance(one, Mapping) for label in one]
-    named = {n for n in (kind, stem) if any(map(Conditions(size=n).has_size, labels))}
-    if stem in named and stem not in SHIPPED:
-        return stem
-    return kind if not named or user_wins("size.kind", kind) else stem
+    is_named = stem not in SHIPPED and any(map(Conditions(size=stem).has_size, labels))
+    return stem if is_named else kind
 
 
 def _places(study: Study, recipe: Recipe) -> dict[str, Any]:

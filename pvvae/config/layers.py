@@ -1,26 +1,26 @@
 """The layers that a stage's settings come from, which of them wins, and each value's origin.
 
-A later layer wins over an earlier one, with one exception: a value of ours never replaces one that
-the user gave. Earlier releases discarded some such values, and what they began goes on as it was.
+Whoever has values for a stage describes them as a :class:`Change`, and :func:`merged` decides
+between them. A later layer wins over an earlier one, with one exception: a value of ours never
+replaces one that the user gave.
 """
 
+import itertools
 import json
 import math
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
-from contextvars import ContextVar
-from dataclasses import dataclass, field
-from enum import IntEnum
+from dataclasses import dataclass, field, replace
+from functools import cached_property
 from pathlib import Path
-from typing import Any, Literal
+from typing import Any, Literal, get_args
 
 import yaml
 
-from pvvae import formats
-from pvvae.config.codec import find_config, name_in_configs, read_yaml, shipped_name
+from pvvae.config.codec import find_config, read_yaml, shipped_name
 from pvvae.config.deepspeed_file import DEEPSPEED_KEY, deepspeed_beside
 from pvvae.config.overrides import apply_values, dotted, expanded, write_override
-from pvvae.config.reading import read_config_file, read_object
+from pvvae.config.reading import read_config_file
 from pvvae.errors import ConfigError, one_line
 
 Layer = Literal["default", "config", "size", "variable", "design", "key", "factor", "derived"]
@@ -28,6 +28,11 @@ Layer = Literal["default", "config", "size", "variable", "design", "key", "facto
 Author = Literal["us", "variable", "user"]
 """Who chose a value. A variable's direct effect replaces the user's files, since the user typed it,
 but a design may still adjust it."""
+Conflict = Literal["yield", "skip", "refuse"]
+"""What a change of ours does if it meets a value of the user's. It yields in that key, is skipped
+as a whole, or refuses that value."""
+LEFT_TO_US = ("denoiser.latent_channels",)
+"""Keys whose null asks for the value that fits."""
 COMMAND_LINE = "the command line"
 ABSENT: Any = object()
 
@@ -41,6 +46,13 @@ class Change:
     """The file, the variable or the reason."""
     sets: Mapping[str, Any]
     author: Author = "us"
+    on_conflict: Conflict = "yield"
+    after: Layer | None = None
+    """Another layer with which it is applied, because it builds on that layer's values."""
+    applies: bool = True
+    """False if the stage has these values already, so that this only says who gave them."""
+    overrules: Mapping[str, Any] = field(default_factory=dict)
+    """The values that we had chosen, by ``key.path``, and that give way to this change."""
 
     @property
     def origin(self) -> str:
@@ -84,7 +96,7 @@ def file_change(layer: Layer, file: Path, sets: Mapping[str, Any], section: str 
     """The values that a file gives. They are the user's unless the file is shipped."""
     shipped = shipped_name(file)
     source = f"{shipped or file}, {section}" if section else str(shipped or file)
-    return Change(layer, source, sets, "us" if is_ours(file) else "user")
+    return Change(layer, source, sets, "us" if shipped else "user")
 
 
 def config_changes(path: Path) -> list[Change]:
@@ -101,156 +113,89 @@ def typed_changes(sets: Mapping[str, Any]) -> list[Change]:
     ]
 
 
-def since_when(path: str, change: Change) -> Rules:
-    """Since when the user's value at ``path`` wins. That of a DeepSpeed config did so later."""
-    return Rules.V0_8 if path in dotted(change.sets) else Rules.V0_9
+# --- Merging
 
 
-# --- Pipelines and studies that began under earlier rules
+@dataclass(frozen=True)
+class Settings:
+    """A stage's config, and the overrides that its changes come to."""
 
-FORMER_RELEASES = tuple(f"0.{minor}." for minor in range(8))
+    base: Mapping[str, Any]
+    sets: Mapping[str, Any] = field(default_factory=dict)
+    changes: tuple[Change, ...] = ()
+    """In the order in which they apply, so that the last with a key is the origin of its value."""
 
+    @cached_property
+    def plain(self) -> dict[str, Any]:
+        """The config under these overrides."""
+        return apply_values(self.base, self.sets)
 
-class Rules(IntEnum):
-    """The rules by which releases have resolved settings, oldest first."""
-
-    V0_7 = 0
-    """Up to 0.7.0, our sizes and sections could replace the user's values."""
-    V0_7_CONTINUED = 1
-    """0.8.0 continued the studies of earlier releases with some small differences."""
-    V0_8 = 2
-    """0.8.0 took every file below configs for ours, and kept the rates of another optimizer."""
-    V0_9 = 3
-
-
-@dataclass
-class _Contests:
-    rules: Rules = Rules.V0_9
-    met: set[Rules] = field(default_factory=set)
-    """The rules whose novelties have come up, so that the rules before them may differ."""
-    values: dict[str, bool] = field(default_factory=dict)
-    """Whether each of the values that some release discarded has been honoured."""
-    files: dict[str, None] = field(default_factory=dict)
-    """The user's files that were taken for ours."""
-    uncorrected: dict[str, None] = field(default_factory=dict)
+    def then(self, change: Change) -> Settings:
+        """These settings with one more change, whoever gave the values that it replaces."""
+        sets: dict[str, Any] = {}
+        for key, value in change.sets.items() if change.applies else ():
+            # A section is merged with an earlier one, which must therefore stay.
+            merges = isinstance(value, Mapping) and isinstance(self.sets.get(key), Mapping)
+            sets |= dotted(value, f"{key}.") if merges and "name" not in value else {key: value}
+        kept = {key: value for key, value in self.sets.items() if key not in sets}
+        return Settings(self.base, kept | sets, (*self.changes, change))
 
 
-_CONTESTS: ContextVar[_Contests | None] = ContextVar("contests", default=None)
+def merged(base: Mapping[str, Any], changes: Iterable[Change], *, name: str = "") -> Settings:
+    """Apply changes to the config ``base`` of the stage ``name``, in the order of their layers.
 
-
-def applies(rules: Rules) -> bool:
-    """Whether to do what these rules introduced. Ask only where that may make a difference."""
-    contests = _CONTESTS.get() or _Contests()
-    contests.met.add(rules)
-    return contests.rules >= rules
-
-
-def user_wins(path: str, value: Any, *, since: Rules = Rules.V0_8) -> bool:
-    """Note a value that earlier releases discarded, and say whether to honour or refuse it now."""
-    wins = applies(since)
-    (_CONTESTS.get() or _Contests()).values[write_override(path, value)] = wins
-    return wins
-
-
-def is_corrected(what: str) -> bool:
-    """Whether a result gets something that 0.9.0 corrected. If not, the user is told ``what``."""
-    if not (is_now := applies(Rules.V0_9)):
-        (_CONTESTS.get() or _Contests()).uncorrected[what] = None
-    return is_now
-
-
-def is_ours(file: Path, *, misplaced: bool = False) -> bool:
-    """Whether a file's values count as ours, so that a size or a design may replace them.
-
-    0.8.0 also took a user's file for ours if it lay below configs, or was otherwise ``misplaced``.
+    Raises:
+        ConfigError: if a change that cannot yield would replace a value of the user's.
     """
-    if shipped_name(file):
-        return True
-    if not (misplaced or name_in_configs(file)) or applies(Rules.V0_9):
-        return False
-    (_CONTESTS.get() or _Contests()).files[name_in_configs(file) or str(file)] = None
-    return True
+    now = Settings(base)
+    for change in sorted(changes, key=lambda one: get_args(Layer).index(one.after or one.layer)):
+        before, now = now, now.then(change)
+        for path, given in _lost(before, now).items() if change.author == "us" else ():
+            if change.on_conflict == "refuse":
+                word = write_override(path, found_at(before.plain, path))
+                raise ConfigError(
+                    f"{given.source}: {name or base.get('stage')} cannot have {word}, since "
+                    f"{change.source}; change it, or leave it out"
+                )
+            again = replace(given, after=change.after or change.layer, applies=True)
+            if change.on_conflict == "skip":
+                now = before.then(replace(again, sets={}, overrules=change.sets))
+            else:
+                key = _outermost_lost(path, now.plain)
+                theirs, ours = (found_at(one.plain, key) for one in (before, now))
+                overrules = {} if ours is ABSENT else {key: ours}
+                now = now.then(replace(again, sets={key: theirs}, overrules=overrules))
+    return now
 
 
-def is_from_former_release(stamped: Path, *, rules: Rules | None = None) -> bool:
-    """Whether a release with these rules or older ones wrote this JSON file.
-
-    The default is the rules that :func:`as_begun` is trying, and otherwise those before 0.8.0.
-    """
-    rules = (_CONTESTS.get() or _Contests(Rules.V0_7)).rules if rules is None else rules
-    with suppress(ConfigError):
-        release = read_object(stamped).get(formats.RELEASE_KEY, "0.1.0")
-        return str(release).startswith((*FORMER_RELEASES, *["0.8."] * (rules >= Rules.V0_8)))
-    return False
-
-
-def as_begun[ResultT](
-    resolve: Callable[[], ResultT],
-    has_begun: Callable[[ResultT], bool],
-    *,
-    kept: Callable[[ResultT], Any] | None = None,
-) -> tuple[ResultT, str]:
-    """Resolve a pipeline or a study, by earlier rules if it ``has_begun`` under them.
-
-    Args:
-        resolve: resolves it, under whichever rules are being tried.
-        has_begun: whether a release with those rules, or an earlier one, began this result.
-        kept: a measure of the earlier releases' runs that a result keeps. The rules that keep the
-            most are chosen. The default is ``has_begun``.
-
-    Returns:
-        The result, and a clause on the values that it lacks, if it lacks any.
-    """
-
-    def under(contests: _Contests, work: Callable[..., Any], *arguments: Any) -> Any:
-        token = _CONTESTS.set(contests)
-        try:
-            return work(*arguments)
-        except ConfigError as error:
-            return error
-        finally:
-            _CONTESTS.reset(token)
-
-    def asked(question: Callable[[ResultT], Any], rules: Rules, result: Any) -> Any:
-        if not isinstance(result, ConfigError):
-            result = under(_Contests(rules), question, result)
-        return None if isinstance(result, ConfigError) else result
-
-    now = chosen = _Contests()
-    result = under(now, resolve)
-    met = set(now.met)
-    for rules in (Rules.V0_8, Rules.V0_7_CONTINUED, Rules.V0_7):
-        if rules + 1 not in met:  # they give the same result as the rules after them
-            continue
-        former = under(then := _Contests(rules), resolve)
-        met |= then.met
-        if not (began := asked(has_begun, rules, former)):
-            if began is False and rules == Rules.V0_7_CONTINUED:  # the same releases come next
-                break
-            continue
-        most = asked(kept or has_begun, chosen.rules, result)
-        own = asked(kept or has_begun, rules, former)
-        # A tie goes to the user's values, except where 0.8.0 has already decided against them.
-        wins_ties = rules == Rules.V0_7_CONTINUED
-        if most is None or (own is not None and (own >= most if wins_ties else own > most)):
-            result, chosen = former, then
-    if isinstance(result, ConfigError):
-        raise result
-    return result, _lacking(now, chosen)
+def overrulings(changes: Iterable[Change]) -> list[Change]:
+    """The changes that overrule values of ours, without the keys that later changes set anew."""
+    found: list[Change] = []
+    for change in changes:
+        for number, one in enumerate(found if change.applies else ()):
+            anew = {key for key in one.overrules for path in change.sets if overlap(key, path)}
+            ours = {key: value for key, value in one.overrules.items() if key not in anew}
+            found[number] = replace(one, overrules=ours)
+        found += [change] if change.overrules else []
+    return found
 
 
-def _lacking(now: _Contests, then: _Contests) -> str:
-    """A clause on the values that the rules of ``now`` honour, and those of ``then`` do not."""
-    lost = [word for word, wins in then.values.items() if not wins]
-    if then.files:  # nothing defended the values of these files, so their loss was not noted
-        lost += [word for word in now.values if word not in then.values]
-    yours = ", ".join(lost) or " and ".join(f"values in {name}" for name in then.files)
-    what = " and ".join([f"your {yours}"] * bool(yours) + list(then.uncorrected))
-    release = "0.9.0" if then.rules == Rules.V0_8 else "0.8.0"
-    return (
-        f"keeps its runs, which began before {release} and lack {what}; "
-        "set folder= to a new one to get these values"
-    ) * bool(what)
+def _lost(before: Settings, after: Settings) -> dict[str, Change]:
+    """The paths at which a value of the user's has been replaced, and the places that gave them."""
+    if not any(change.author == "user" for change in before.changes):
+        return {}
+    return {
+        path: change
+        for path, change in users_values(before.changes, before.plain).items()
+        if found_at(after.plain, path) != (value := found_at(before.plain, path))
+        and not (value is None and path in LEFT_TO_US)
+    }
+
+
+def _outermost_lost(path: str, after: Mapping[str, Any]) -> str:
+    """The path, or the section around it if that has been turned off as a whole."""
+    sections = itertools.accumulate(path.split(".")[:-1], lambda above, key: f"{above}.{key}")
+    return next((one for one in sections if found_at(after, one) is None), path)
 
 
 # --- Origins

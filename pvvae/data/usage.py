@@ -5,27 +5,25 @@ from pathlib import Path
 from typing import Any
 
 from pvvae import formats
-from pvvae.config.reading import read_object
 from pvvae.data.schedule import Schedule
 from pvvae.errors import ConfigError
 from pvvae.files import write_json
 from pvvae.run.folder import checkpoint_folders, is_run, read_config
+from pvvae.stored.steps import PLANAR, read
 
 DATA_FILE = "data.json"
 """In the run folder: the :func:`data_facts`. Only they tell many epochs over few clips from few
 epochs over many, since both draw the same number of samples."""
-PLANAR = "planar_crops"
-"""Key in it: whether a VAE's run crops videos before they become RGB."""
 
 
 def crops_planes(run: Path) -> bool:
-    """Whether a run uses ``PlanarCrop``. Runs from before 0.7, and their branches, do not."""
+    """Whether a run uses ``PlanarCrop``. A branch does if its trunk did."""
     if not checkpoint_folders(run / "checkpoints"):
         return True
     if not (run / DATA_FILE).exists() and is_run(run):  # a branch that has only just begun
         run = Path(read_config(run).get("branch") or run)
     try:
-        return read_object(run / DATA_FILE).get(PLANAR) is True
+        return read("data_facts", run / DATA_FILE)[PLANAR] is True
     except ConfigError:
         return False
 

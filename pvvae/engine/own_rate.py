@@ -5,11 +5,11 @@ optimizer's own, and one that the user wrote beside another optimizer's name is 
 """
 
 from collections.abc import Iterable, Mapping
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from typing import Any
 
 from arch import registry
-from pvvae.config.layers import ABSENT, Change, found_at, is_corrected
+from pvvae.config.layers import ABSENT, Change, found_at
 from pvvae.config.overrides import dotted, expanded
 from pvvae.engine.auto_rate import network_width
 from pvvae.engine.settings import OptimizerConfig
@@ -41,7 +41,7 @@ class ForeignRate:
         """
         optimizer = registry.lookup(OptimizerConfig, self.name)
         rate = optimizer.lr if (stated := found_at(plain, RATE)) is ABSENT else stated
-        kept = replace(self.given_by, layer="derived", sets={RATE: rate})
+        kept = Change("derived", self.given_by.source, {RATE: rate}, self.given_by.author)
         is_users = self.given_by.author == "user"
         own = self._own(optimizer, network_width(plain), rate)
         if self.named_by.author == "us":
@@ -51,8 +51,6 @@ class ForeignRate:
                 f"optimizer: {self.name} has no rate of its own for this network, and keeps that "
                 f"of {self.meant_for}; set {RATE} if it needs another"
             )
-        if not is_corrected(f"the learning rates of {self.name}"):
-            return kept, ""
         if own is None or is_users:
             raise ConfigError(
                 f"{self.named_by.source}: {self.name} cannot take {RATE}={rate}, which "
@@ -63,7 +61,7 @@ class ForeignRate:
             f"optimizer: {self.name} replaces {self.meant_for} ({self.named_by.source}), so the "
             f"learning rates of {self.meant_for} give way to lower ones; it may need more steps"
         )
-        change = Change("derived", f"the rate of {self.name}", {RATE: own})
+        change = Change("derived", f"the rate of {self.name}", {RATE: own}, overrules={RATE: rate})
         return change, note * ((self.name, self.meant_for) == (ADAMW, MUON))
 
     def _own(self, optimizer: type[OptimizerConfig], width: int | None, rate: Any) -> Any:

@@ -7,15 +7,16 @@ later stages may not need it any more, so that is left to the user.
 
 import functools
 import re
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable
 from contextlib import suppress
 from pathlib import Path, PurePosixPath
 from typing import Any
 
 from pvvae import formats
-from pvvae.config.reading import read_object, read_yaml_text
+from pvvae.config.reading import read_object
 from pvvae.errors import ConfigError
 from pvvae.files import names_in, write_json
+from pvvae.stored.runs import expected_files
 
 FINISHED = "finished.json"
 FILES = ".files.json"
@@ -71,7 +72,7 @@ def lost_file(run: Path) -> str | None:
         return None if lost_weights(run) else _lost_part(run, step) or missing_file(run)
     if (run / FILES).exists():
         return missing_file(run)
-    return _first_missing(run, _expected(run, facts))
+    return _first_missing(run, expected_files(run, facts))
 
 
 def lost_weights(run: Path) -> str | None:
@@ -92,21 +93,6 @@ def _lost_part(run: Path, step: int) -> str | None:
     folder = f"checkpoints/step_{step:08d}"
     part = missing_part(run / folder)
     return part and f"{folder}/{part}"
-
-
-def _expected(run: Path, facts: dict[str, Any]) -> Iterator[str]:
-    """The main results of a run without a record, as releases before 0.4 left them."""
-    with suppress(ConfigError, LookupError, TypeError, ZeroDivisionError):
-        plain = read_yaml_text(run / "config.yaml")
-        if plain["stage"] == "generate":
-            yield from (f"clips/{i:06d}.npy" for i in range(min(facts["clips"], plain["num"])))
-        elif plain["stage"] == "extract_latents":
-            for split, clips in facts.items():
-                yield f"{split}/stats.json"
-                shards = range(-(-clips // plain["clips_per_shard"]))
-                yield from (f"{split}/{number:05d}.safetensors" for number in shards)
-        elif str(plain["stage"]).startswith(("evaluate_", "measure_")):
-            yield "results.json"
 
 
 def _files(folder: Path, patterns: Iterable[str]) -> set[str]:

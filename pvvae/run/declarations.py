@@ -16,11 +16,9 @@ from pvvae import formats
 from pvvae.config.reading import read_object
 from pvvae.errors import ConfigError
 from pvvae.run.interface import DECLARED, NETWORKS, Input, Interface, Output
+from pvvae.stored.steps import PROVENANCE as PROVENANCE
+from pvvae.stored.steps import upgraded
 
-PROVENANCE = "provenance.json"
-"""In the run folder. Its version stamp covers the whole folder."""
-STOPS_COLLAPSE = "stops_collapse"
-"""Key that is true if the release that began the run rolls back after a collapse by default."""
 NEW_DATA_STEP = "new_data_step"
 """Key of the step after which a training run last went on with other data."""
 
@@ -36,7 +34,7 @@ def read_provenance(folder: Path) -> dict[str, Any]:
     except ConfigError:
         return {}
     formats.check(provenance, folder / PROVENANCE)
-    return provenance
+    return upgraded("provenance", provenance)
 
 
 # --- Guessed interfaces

@@ -4,7 +4,6 @@
 of inputs matter. This module imports nothing heavy.
 """
 
-import re
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from contextvars import ContextVar
@@ -13,19 +12,19 @@ from pathlib import Path
 from typing import Any
 
 from pvvae import config as codec
-from pvvae.config import apply_values, layers
+from pvvae.config import layers
 from pvvae.config.codec import find_config, name_in_configs, restricted, shipped_name, with_defaults
 from pvvae.config.deepspeed_file import DEEPSPEED_KEY, deepspeed_beside, deepspeed_keys
-from pvvae.config.reading import read_config_file, read_object
+from pvvae.config.reading import read_config_file
 from pvvae.errors import ConfigError
-from pvvae.files import write_json
 from pvvae.run.completeness import lost_file
 from pvvae.run.data_seen import DIGITS, LATENTS, data_named, data_seen, index_digest, value_at
-from pvvae.run.declarations import PROVENANCE, declared_inputs, interface_of, read_provenance
+from pvvae.run.declarations import declared_inputs, interface_of, read_provenance
 from pvvae.run.fingerprints import digest_of
 from pvvae.run.folder import checkpoint_folders, is_begun, is_finished, read_config
 from pvvae.run.inputs import Change, OutOfDateError, has_moved, in_words
 from pvvae.run.outdated import blocking, outdating
+from pvvae.stored.runs import keys_in_command, migrated_settings
 
 # --- What the user asked for
 
@@ -58,8 +57,7 @@ def recording(request: Request, changes: Sequence[layers.Change] = ()) -> Iterat
 def request_of(path: Path, sets: Mapping[str, Any], *, run: Path | None = None) -> Request:
     """Find the shipped configs and user-set keys of a valid config file and its overrides.
 
-    Releases before 0.9.0 took the user's files below configs for shipped ones. They stay so for a
-    ``run`` that began that way, which therefore keeps the values that it began with.
+    A file that a begun ``run`` has recorded as shipped stays so, and the run keeps its values.
     """
     recorded = value_at(read_provenance(run), "request.shipped") if run and is_begun(run) else None
     as_shipped = recorded if isinstance(recorded, list) else []
@@ -84,10 +82,7 @@ def stated_before(
     if "request" in provenance:
         before = codec.decode(Request, provenance["request"], "provenance.json: request")
         return before.stated if before.shipped == request.shipped else None
-    # pvvae 0.1.0 recorded only the command line.
-    name = re.escape(name_in_configs(path) or path.name)
-    found = re.search(rf"[ /]{name}( .*)?$", str(provenance.get("command")))
-    return tuple(re.findall(r" ([\w.]+)=", found[1] or "")) if found else None
+    return keys_in_command(provenance, path)
 
 
 def _stated(values: Mapping[str, Any]) -> list[str]:
@@ -100,117 +95,6 @@ def _paths(data: Mapping[str, Any], prefix: str = "") -> Iterator[str]:
             yield from _paths(value, f"{prefix}{key}.")
         else:
             yield f"{prefix}{key}".removesuffix(".like")  # which states a whole network
-
-
-# --- Migrating runs of earlier releases
-
-MIGRATED = "migrated"
-"""Key in provenance.json: the settings that were migrated, by path."""
-RESTARTED = "rollouts_restarted"
-"""Key in provenance.json that says that all samples were made by the current method."""
-RESHUFFLED_ABOVE = 2**20
-TINY_RUNS, FORMER_TINY_RUNS = "runs/quickstart_scratch/", "runs/quickstart/"
-
-
-def _is_first_release(stored: Mapping[str, Any]) -> bool:
-    """Whether the first release wrote a run's config. It had no stamp; later ones have this key."""
-    return "accept_data" not in stored
-
-
-def migrated_settings(folder: Path, stored: Mapping[str, Any]) -> dict[str, Any]:
-    """The settings, by key path, that make this release continue an older run unchanged."""
-    if stored.get("stage") == "generate" and "class_shares" not in stored:  # before 0.4.0
-        return _equivalents(stored)
-    if stored.get("stage") == "extract_latents" and "windows" not in stored:  # before 0.5.0
-        return _equivalents(stored)
-    if not _is_first_release(stored):
-        recorded = read_provenance(folder).get(MIGRATED)
-        return recorded if isinstance(recorded, dict) else {}
-    return _equivalents(stored)
-
-
-def migrate(folder: Path, stored: Mapping[str, Any], plain: Mapping[str, Any]) -> dict[str, Any]:
-    """Adapt the config ``plain`` to behave as it did in the release that began the run."""
-    needed = migrated_settings(folder, stored)
-    return apply_values(plain, {k: v for k, v in _equivalents(plain).items() if k in needed})
-
-
-def _equivalents(plain: Mapping[str, Any]) -> dict[str, Any]:
-    """The settings that reproduce how the config ``plain`` behaved in the first release."""
-    found = {}
-    if value_at(plain, "objective.drop") == "batch" and value_at(plain, "data.slots") != 1:
-        found["objective.drop"] = "slot"
-    if value_at(plain, "backbone.name") == "cnn":
-        found["backbone.single_frame_taps"] = "all"
-    if plain.get("stage") == "generate":
-        found["class_shares"] = "equal"
-    if plain.get("stage") == "extract_latents":
-        found["windows"] = "first"
-    return found
-
-
-def set_aside_old_rollouts(folder: Path, stored: Mapping[str, Any]) -> str | None:
-    """Move aside the samples of an unfinished pre-0.4.0 rollout; return a message if it had any.
-
-    That release changed how given frames are picked and encoded, so the rest would not match them.
-    """
-    if stored.get("stage") != "generate" or not stored.get("known"):
-        return None
-    known = read_provenance(folder)
-    if "class_shares" not in migrated_settings(folder, stored) or known.get(RESTARTED):
-        return None
-    clips, aside = folder / "clips", folder / "clips_before_0.4"
-    if count := len(list(clips.glob("[!.]*.npy"))):
-        clips.rename(aside)
-    write_json(folder / PROVENANCE, known | {RESTARTED: True})
-    if not count:
-        return None
-    return (
-        f"{folder}: videos are continued by another method since 0.4.0, so all samples are made "
-        f"again; the {count} earlier ones are in {aside}"
-    )
-
-
-def numeric_changes(
-    folder: Path, stored: Mapping[str, Any], plain: Mapping[str, Any]
-) -> Iterator[str]:
-    """Why a run that continues with ``plain`` will differ from an uninterrupted one."""
-    if not _is_first_release(stored):
-        return
-    for key, value in migrated_settings(folder, stored).items():
-        if value_at(plain, key) != value:
-            yield f"it began with what is now {key}={value}"
-    if stored.get("discriminator"):
-        objective = plain["objective"]
-        if 0 < objective["gan_start"] - objective["discriminator_warmup"] < plain["steps"]:
-            yield "the discriminator's learning rate schedule now starts at its own first step"
-    facts = folder / "data.json"
-    if facts.is_file() and read_object(facts).get("samples", 0) > RESHUFFLED_ABOVE:
-        yield f"more than {RESHUFFLED_ABOVE:,} samples are now shuffled in another order"
-    if any(_is_decoded(Path(shards)) for shards in data_named(plain).values()):
-        yield "frames decoded from video files are now about one level of 255 brighter"
-    if any(value_at(stored, f"{key}.frame_stride") not in (None, 1) for key in ("data", "latents")):
-        yield "held-out clips now use frame_stride too"
-
-
-def _is_decoded(shards: Path) -> bool:
-    """Whether a folder of shards holds media files instead of arrays of frames."""
-    index = shards / "index.json"
-    if (shards / "index.pvvae.json").is_file():
-        return True
-    return index.is_file() and value_at(read_object(index), "settings.store") == "file"
-
-
-def former_folders(data: Mapping[str, Any], stated: tuple[str, ...]) -> dict[str, str]:
-    """By key, the runs of configs/tiny that exist only where the first release put them."""
-    found = {}
-    for key, value in data.items():
-        if key not in stated and isinstance(value, str) and value.startswith(TINY_RUNS):
-            former = value.replace(TINY_RUNS, FORMER_TINY_RUNS, 1)
-            command = str(read_provenance(Path(former)).get("command"))
-            if "configs/tiny/" in command and not Path(value).exists():
-                found[key] = former
-    return found
 
 
 # --- What may change when a run resumes

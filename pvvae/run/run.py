@@ -33,15 +33,13 @@ from pvvae.config.layers import ORIGINS, with_origins
 from pvvae.errors import without_passwords
 from pvvae.files import raise_if_unwritable, write_json, write_text
 from pvvae.run.completeness import FINISHED, lost_file, record_results
-from pvvae.run.data_seen import DATA_SEEN, data_named, data_seen, index_digest, value_at
+from pvvae.run.data_seen import DATA_SEEN, data_named, data_seen, index_digest
 from pvvae.run.declarations import (
     INTERFACE,
     NEW_DATA_STEP,
     PROVENANCE,
-    STOPS_COLLAPSE,
     declared_inputs,
     interface_of,
-    read_provenance,
 )
 from pvvae.run.fingerprints import INPUTS, PLUGIN_PLACES
 from pvvae.run.folder import (
@@ -62,19 +60,17 @@ from pvvae.run.readers import STARTED_AT, note_reader
 from pvvae.run.resume import (
     CURRENT_CHANGES,
     CURRENT_REQUEST,
-    MIGRATED,
     changes,
     check_same_config,
     check_samples_whole,
     is_done,
     is_longer,
-    migrated_settings,
-    numeric_changes,
     other_data,
-    set_aside_old_rollouts,
 )
 from pvvae.run.tracking import Tracker, TrackingConfig
 from pvvae.run.trust import remember
+from pvvae.stored.runs import going_on
+from pvvae.stored.steps import STOPS_COLLAPSE
 
 # --- Unused plugins
 
@@ -226,7 +222,11 @@ class Run:
             for name in (DATA_SEEN, PROVENANCE, INHERITED, GENERATOR, INPUTS):
                 (self.folder / name).unlink(missing_ok=True)
         else:
-            self._migrate(goes_on=goes_on)
+            shards = data_named(self._plain).values()
+            for line in going_on(
+                self.folder, read_config(self.folder), self._plain, shards, goes_on=goes_on
+            ):
+                say(line)
         if not (self.folder / INHERITED).exists() and (inherited := config.inherited()):
             write_json(self.folder / INHERITED, inherited)
         changed = changes(self.folder, self._plain)
@@ -251,18 +251,6 @@ class Run:
             keep_inputs(self.folder, self._plain, unused=self._unused)
             note_reader(self.folder)
         self._tracker = Tracker(config.tracking, folder=self.folder, settings=self._plain)
-
-    def _migrate(self, *, goes_on: bool) -> None:
-        """Record how a run of an earlier release continues, before its config is rewritten."""
-        stored, known = read_config(self.folder), read_provenance(self.folder)
-        needed = migrated_settings(self.folder, stored)
-        applied = {key: new for key, new in needed.items() if value_at(self._plain, key) == new}
-        if applied and applied != known.get(MIGRATED):
-            write_json(self.folder / PROVENANCE, known | {MIGRATED: applied})
-        if not self.finished and (line := set_aside_old_rollouts(self.folder, stored)):
-            say(line)
-        for reason in numeric_changes(self.folder, stored, self._plain) if goes_on else ():
-            say(f"{self.folder}: numbers will differ from the release that began it: {reason}")
 
     def _record_changes(self, changed: list[str]) -> None:
         """Record in the provenance that the run continues with a changed config."""

@@ -100,3 +100,14 @@ def _without_null(plain: Mapping[str, Any], path: Sequence[str]) -> dict[str, An
     if rest and isinstance(plain.get(first), Mapping):
         return {**plain, first: _without_null(plain[first], rest)}
     return {k: v for k, v in plain.items() if k != first or rest or v is not None}
+
+
+# --- The names of counted FLOPs
+
+
+def as_in_budgets(plain: Mapping[str, Any]) -> dict[str, Any]:
+    """A config without the keys that the budgets of 0.4.0 and 0.5.0 were stored without."""
+    rest = dict(plain)
+    if other := rest.get("discriminator_optimizer"):
+        rest["discriminator_optimizer"] = {k: v for k, v in other.items() if k != "name"}
+    return rest | {"data": {k: v for k, v in rest["data"].items() if k != "held_out_camera_motion"}}

@@ -9,10 +9,11 @@ from typing import Literal, NoReturn
 from pvvae import distributed
 from pvvae.errors import ConfigError
 from pvvae.run import checkpoints
-from pvvae.run.declarations import STOPS_COLLAPSE, read_provenance
+from pvvae.run.declarations import read_provenance
 from pvvae.run.folder import is_in_overfitting_test, read_metrics
 from pvvae.run.progress import say
 from pvvae.run.run import Run
+from pvvae.stored.steps import STOPS_COLLAPSE
 from pvvae.training.collapse import DENOISER_KEYS, LOWER_RATE, Verdict
 from pvvae.training.trainer import Trainer
 from pvvae.training.training_log import TrainingLog

@@ -3,6 +3,7 @@
 import json
 import re
 import shlex
+import shutil
 from pathlib import Path
 
 import pytest
@@ -49,6 +50,12 @@ def test_a_sized_pipeline_repeats_no_run(started, capsys):
     assert started == ["latte", "samples", "evaluate_reconstruction", "evaluate_generation"]
     assert "going on from step 2" in capsys.readouterr().err
     assert_ends_as_recorded(Path("runs/cnn_least/latte"), "latte", "flow")
+
+
+def test_a_stage_that_has_not_started_trains_as_it_would_have(started):
+    shutil.rmtree(run := Path("runs/cnn_least/latte"))
+    assert cli.main([*PIPELINE.split(), "until=latte"]) == 0 and started[0] == "latte"
+    assert_ends_as_recorded(run, "latte", "flow")
 
 
 def test_a_study_keeps_its_sweep_and_its_budget_also_when_its_videos_move_or_grow(started, capsys):

@@ -13,7 +13,7 @@ from launchers import cli
 from pvvae import __version__, formats
 from pvvae.autoencoder import Autoencoder
 from pvvae.run.folder import read_config
-from pvvae.run.resume import numeric_changes
+from pvvae.stored.runs import numeric_changes
 from stages import program
 from tests.releases.logs import assert_same_training
 from tests.releases.record import FINISHED, INTERRUPTED, interrupt
@@ -129,18 +129,8 @@ def test_other_order_and_other_pixels_are_announced(release):
     edit(run / "data.json", samples=2**20 + 1)
     index = Path("data/clips/train/index.json")
     index.write_text(index.read_text().replace('"store": "frames"', '"store": "file"'))
-    order, pixels = numeric_changes(run, read_config(run), plain)
+    order, pixels = numeric_changes(run, read_config(run), plain, [str(index.parent)])
     assert "shuffled" in order and "brighter" in pixels
-
-
-@first_release
-def test_a_tiny_config_finds_its_run_in_the_former_folder(release):
-    config, former = "configs/tiny/vit/predictive.yaml", Path("runs/quickstart/vit/predictive")
-    shutil.copytree("runs/vit", former)
-    edit(former / "provenance.json", command=f"stages/__main__.py {config}")
-    stage = program.resume(cli.parse(["train", config]).config, {})
-    assert (stage.config.run, stage.config.backbone.width) == (str(former), 8)
-    assert not stage.already_finished()
 
 
 @first_release

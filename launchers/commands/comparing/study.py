@@ -401,17 +401,14 @@ def _shortcomings(asked: StudyRequest, *, pilot: bool) -> list[str]:
     """List the reasons why the study's design cannot answer its questions.
 
     Raises:
-        ConfigError: for a reason that is not inherited, unless the study is a pilot, is released,
-            or has already begun.
+        ConfigError: if there is one, unless the study is a pilot or has already begun.
     """
-    from pvvae.workflows.study.answerable import inherited_shortcomings, is_released, shortcomings
+    from pvvae.workflows.study.answerable import shortcomings
 
     # --seeds may run a part of the file's seeds now, and the others later.
     found = shortcomings(asked.study, {*asked.study.seeds, *asked.reported.seeds})
-    if found and not (pilot or asked.is_begun or is_released(asked.path)):
-        inherited = inherited_shortcomings(asked.path)
-        if own := [line for line in found if line not in inherited]:
-            raise ConfigError(f"{asked.path}: {own[0]}, or run it anyway with --pilot")
+    if found and not (pilot or asked.is_begun):
+        raise ConfigError(f"{asked.path}: {found[0]}, or run it anyway with --pilot")
     return found
 
 

@@ -174,7 +174,7 @@ def _stage_named(pipeline: Pipeline, name: str) -> StageCommand:
     from launchers.recipe import Stage
 
     commands = [one for one in pipeline.commands if isinstance(one, StageCommand)]
-    stages = [Stage(one.config, one.sets) for one in commands]
+    stages = [Stage(one.config).with_sets(one.sets) for one in commands]
     runs = [Path(str(stage.plain.get("run"))) for stage in stages]
     found = [i for i, run in enumerate(runs) if run == Path(name)]
     found = found or [i for i, stage in enumerate(stages) if name in stage.names]

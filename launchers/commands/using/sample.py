@@ -251,13 +251,14 @@ def _make_room(config: Config, *, overwrite: bool) -> Config:
     from pvvae.denoiser.samples import FORMERLY_UNSAFE, sample_stems
     from pvvae.run.folder import is_begun, read_config
     from pvvae.run.progress import say
+    from pvvae.stored.steps import upgraded
     from stages import program
 
     work = Path(config.run)
     unrecorded = is_begun(work) and not recorded(work)
     shares = config.class_shares
-    if is_begun(work):  # earlier releases drew classes equally often
-        shares = read_config(work).get("class_shares", "equal")
+    if is_begun(work):
+        shares = upgraded("run_config", read_config(work)).get("class_shares", shares)
     if not overwrite:
         config = replace(config, class_shares=shares)
         if unrecorded and config.vae is None:  # earlier releases wrote the default VAE out
@@ -379,7 +380,7 @@ def _writable(a: argparse.Namespace, config: Config) -> Path:
 
 def _folder(a: argparse.Namespace, config: Config) -> Path:
     """The default folder of the samples: beside the generator, named by the settings."""
-    from pvvae.denoiser.samples import FORMERLY_UNSAFE, file_word
+    from pvvae.denoiser.samples import file_word
 
     sampler = config.sampler
     words = [f"n{config.num}", f"steps{sampler.steps}", f"guidance{sampler.guidance:g}"]
@@ -399,6 +400,4 @@ def _folder(a: argparse.Namespace, config: Config) -> Path:
         run = Path(str(run).partition(":")[2].rpartition("/")[2])
     elif run.name in ("", ".."):
         run = run.resolve()
-    folder: Path = run.with_name(f"{run.name}_samples")
-    former = folder / file_word("_".join(words), FORMERLY_UNSAFE)
-    return former if former.exists() else folder / file_word("_".join(words))
+    return run.with_name(f"{run.name}_samples") / file_word("_".join(words))

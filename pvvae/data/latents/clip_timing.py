@@ -20,13 +20,13 @@ from pvvae.errors import ConfigError
 from pvvae.files import write_json
 from pvvae.run.fingerprints import path_in_run
 from pvvae.run.folder import is_begun, is_run, read_config
-from pvvae.run.resume import migrated_settings
+from pvvae.stored.runs import migrated_settings
+from pvvae.stored.steps import WINDOWED_STAGES, upgraded
 
 # --- Latents of first windows only
 
 TOLD = ".told_first_windows"
 """Marks a run whose user has been shown :func:`first_windows_note`."""
-WINDOWED_STAGES = ("extract_latents", "evaluate_generation", "evaluate_reconstruction")
 
 
 def missed_clips(run: Path) -> tuple[int, int] | None:
@@ -81,7 +81,7 @@ def _limited_to_first(run: Path) -> bool:
 def _windows(run: Path, stage: str) -> str | None:
     with suppress(ConfigError):
         if is_begun(run) and (stored := read_config(run)).get("stage") == stage:
-            return str(stored.get("windows", "first"))
+            return str(upgraded("run_config", stored)["windows"])
     return None
 
 

@@ -19,7 +19,7 @@ import numpy as np
 
 from pvvae import distributed, formats, seeding
 from pvvae.config import differences
-from pvvae.config.reading import expected_form, read_object
+from pvvae.config.reading import expected_form
 from pvvae.data.held_out import FixedClips, HeldOutClip
 from pvvae.data.read_ahead import look_ahead
 from pvvae.data.shards.samples import Reject
@@ -30,6 +30,7 @@ from pvvae.data.windows import Windows
 from pvvae.errors import ConfigError
 from pvvae.files import write_json
 from pvvae.run.progress import progress, say
+from pvvae.stored.steps import read
 from pvvae.workflows.evaluate.candidates import Candidates, open_candidates
 
 # --- Drawing and checking clips
@@ -352,11 +353,10 @@ def _read_manifest(
     """
     if not path.exists():
         return None
-    known = formats.check(read_object(path), path)
+    known = read("clip_manifest", path)
     with expected_form(path):
-        earlier = {"fps": None, "windows": "first", "camera_motion": 0.0}
-        then = earlier | known["draw"] | {"where": draw.where}
-        if "windows" not in known["draw"] and draw.fps:
+        then = known["draw"] | {"where": draw.where}
+        if known["ignores_fps"] and draw.fps:
             say(f"{path}: an earlier release drew these clips at their own rate; they are kept")
             draw = replace(draw, fps=None)
         draw = replace(draw, windows=then["windows"])

@@ -1,14 +1,10 @@
 """Why a study could not answer its question even if every run succeeded."""
 
-import json
 from collections import Counter
-from collections.abc import Collection, Iterator, Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from contextlib import suppress
-from pathlib import Path
 from typing import Any
 
-from pvvae.config.codec import find_config, shipped_name
-from pvvae.config.reading import read_config_file
 from pvvae.data.shards.subset import parse_fraction
 from pvvae.errors import ConfigError
 from pvvae.workflows.study.scaling import power_law_analysis
@@ -16,11 +12,8 @@ from pvvae.workflows.study.scaling.power_law import has_enough_sizes
 from pvvae.workflows.study.spec.entries import references
 from pvvae.workflows.study.spec.expansion import Trial
 from pvvae.workflows.study.spec.law_study import LawStudy
-from pvvae.workflows.study.spec.study import Study, read_study
+from pvvae.workflows.study.spec.study import Study
 from pvvae.workflows.study.statistics import correlation
-
-RELEASED = Path(__file__).parent / "spec" / "released_studies.json"
-"""The list of studies that were released before this check existed."""
 
 
 def shortcomings(study: Study, seeds: Collection[int]) -> list[str]:
@@ -92,28 +85,3 @@ def _videos_in(sets: Mapping[str, Any], videos: int) -> int:
     with suppress(ConfigError):  # the command refuses what is no fraction
         return int(parse_fraction(str(sets.get("fraction", 1))) * videos)
     return videos
-
-
-def is_released(path: Path) -> bool:
-    """Whether a file is one of the studies that were shipped before this check."""
-    return shipped_name(path) in json.loads(RELEASED.read_text())
-
-
-def inherited_shortcomings(path: Path) -> set[str]:
-    """The shortcomings of the released studies that a file extends."""
-    found: set[str] = set()
-    for base in filter(is_released, _bases(path)):
-        try:
-            study = read_study(base)
-        except ConfigError:  # only a part of a study
-            continue
-        found.update(shortcomings(study, study.seeds))
-    return found
-
-
-def _bases(path: Path) -> Iterator[Path]:
-    names = read_config_file(path).get("extends") or []
-    for name in [names] if isinstance(names, str) else names:
-        base = find_config(name, path.parent)
-        yield base
-        yield from _bases(base)

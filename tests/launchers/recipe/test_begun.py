@@ -1,4 +1,4 @@
-"""What an earlier release began goes on with its runs, and says which values they lack."""
+"""What an earlier release began goes on with its runs, and with the values that it began with."""
 
 from pathlib import Path
 
@@ -18,15 +18,47 @@ def test_a_pipeline_keeps_the_runs_that_lack_a_file_below_configs(checkout):
     size = file("configs/sizes/lab.yaml", extends="mini.yaml", set=keys)
     words = "videos=toy:balls", "folder=runs/lab"
     then = configs_of(paper(*words, "size=mini"))
-    begin(then["image_pretrain"], "0.8.0")
-    assert configs_of(paper(*words, f"size={size}"))["predictive"].steps == 77
-    begin(then["predictive"], "0.8.0")
-    begun = paper(*words, f"size={size}")
-    assert configs_of(begun) == then
-    assert "began before 0.9.0 and lack your steps=77;" in begun.notes[-1]
+    for stage in ("image_pretrain", "predictive"):
+        begin(then[stage], "0.8.0")
+        begun = paper(*words, f"size={size}")
+        assert configs_of(begun) == then
+        assert f"began it, with predictive.steps={then['predictive'].steps};" in begun.notes[-1]
     begin(then["image_pretrain"], "0.9.0")
     begin(then["predictive"], "0.9.0")
     assert configs_of(paper(*words, f"size={size}"))["predictive"].steps == 77
+
+
+def stopped_before_latte(*words):
+    configs = configs_of(paper(*words))
+    for stage in ("image_pretrain", "predictive", "decoder_finetune", "extract_latents"):
+        begin(configs[stage], "0.8.0")
+    return configs
+
+
+def test_a_stage_that_has_not_started_keeps_its_rate():
+    words = "size=tiny", "latte.optimizer.name=muon"
+    then = stopped_before_latte(*words, "latte.optimizer.lr=0.001")  # as 0.8.0 resolved these words
+    assert configs_of(paper(*words)) == then
+    assert configs_of(paper(*words, "folder=new"))["latte"].optimizer.lr == 0.004
+
+
+def test_a_typed_key_reaches_a_stage_that_has_not_started():
+    words = "size=tiny", "latte.optimizer.name=muon"
+    stopped_before_latte(*words)
+    assert configs_of(paper(*words, "latte.optimizer.lr=0.5"))["latte"].optimizer.lr == 0.5
+
+
+def test_a_stage_keeps_the_value_that_a_later_release_began_it_with():
+    words = "size=tiny", "latte.optimizer.name=muon"
+    today = stopped_before_latte(*words)
+    begin(today["latte"], "0.9.0")
+    assert configs_of(paper(*words)) == today
+
+
+def test_an_edit_of_a_file_that_was_always_the_users_is_not_undone():
+    stopped_before_latte("size=" + file("lab.yaml", extends="configs/sizes/mini.yaml"))
+    file("lab.yaml", extends="configs/sizes/mini.yaml", set={"latte": {"steps": 77}})
+    assert configs_of(paper("size=lab.yaml"))["latte"].steps == 77
 
 
 def test_a_run_keeps_the_values_of_a_file_that_was_taken_for_ours(checkout):
@@ -57,32 +89,25 @@ def study(name, words, seeds):
 
 
 @pytest.mark.parametrize(
-    ("release", "keys", "words", "run", "lacks"),
+    ("release", "keys", "words", "run", "said"),
     [  # each release gave its run this name
         (
             "0.7.0",
             {},
             "size=mini with_size.mini.stages.images.set.steps=7",
             "images/seed1-9b124fba",
-            "with_size.mini.stages.images.set.steps=7",
-        ),
-        (
-            "0.7.0",
-            {"factors": {"latents": {"Recoded control": None}}, "claims": []},
-            "size=mini videos=toy:balls",
-            "latte/recoded-control-seed1-10e492bf",
-            "factors.latents.Recoded control=null",
+            "without with_size.mini.stages.images.set.steps=7",
         ),
         (
             "0.8.0",
             {"stages": {"vae": {"set": {"steps": 77}}}},
             "size=tiny",
             "vae/seed1-373f74e6",
-            "stages.vae.set.steps=77",
+            "with stages.vae.set.steps=",
         ),
     ],
 )
-def test_a_study_keeps_the_runs_of_an_earlier_release(release, keys, words, run, lacks, checkout):
+def test_a_study_keeps_the_runs_of_an_earlier_release(release, keys, words, run, said, checkout):
     folder = "configs/" * (release == "0.8.0")
     name, run = file(f"{folder}own.yaml", extends=PREDICTION, **keys), Path("study/runs", run)
     assert run not in {task.folder for task in study(name, words, [1]).whole.tasks.values()}
@@ -90,8 +115,20 @@ def test_a_study_keeps_the_runs_of_an_earlier_release(release, keys, words, run,
     write_text(run / "config.yaml", "seed: 1")
     begun = study(name, words, [1])
     assert run in {task.folder for task in begun.whole.tasks.values()}
-    assert lacks in begun.notes[-1].partition("lack your ")[2]
+    assert said in begun.notes[-1]
     assert study(name, words, [2]).notes == begun.notes  # so all seeds get the same settings
+
+
+def test_a_row_that_0_7_ran_although_it_was_removed_is_not_trained_again():
+    name = file(
+        "own.yaml", extends=PREDICTION, factors={"latents": {"Recoded control": None}}, claims=[]
+    )
+    words = "size=mini videos=toy:balls"
+    today = study(name, words, [1]).whole.tasks
+    for run in ("images/seed1-867ecb2a", "latte/recoded-control-seed1-10e492bf"):
+        write_json(Path("study/runs", run, "provenance.json"), {"pvvae_version": "0.7.0"})
+        write_text(Path("study/runs", run, "config.yaml"), "seed: 1")
+    assert study(name, words, [1]).whole.tasks.keys() == today.keys()
 
 
 def test_a_study_of_0_7_keeps_the_runs_that_0_8_made_in_their_place():
@@ -102,3 +139,23 @@ def test_a_study_of_0_7_keeps_the_runs_that_0_8_made_in_their_place():
         write_json(run / "provenance.json", {"pvvae_version": release})
         write_text(run / "config.yaml", "seed: 1")
     assert [task.folder for task in study(PREDICTION, words, [1]).whole.tasks.values()] == made
+
+
+def test_the_rows_of_a_study_keep_their_rates_although_they_have_not_started():
+    rows = {"AdamW": {}, "Muon 0.1": {"vae": {"optimizer.name": "muon"}}}
+    name = file(
+        "own.yaml",
+        title="Optimizers",
+        stages={"vae": {"config": "configs/vit/predictive.yaml"}},
+        factors={"optimizer": rows},
+        measures={"psnr": {"stage": "vae", "of": "held_out", "value": "psnr"}},
+    )
+
+    def rates():
+        return [task.plain["optimizer"]["lr"] for task in study(name, "", [1]).whole.tasks.values()]
+
+    assert rates() == [5e-5, 0.00025]
+    first = next(iter(study(name, "", [1]).whole.tasks.values())).folder
+    write_json(first / "provenance.json", {"pvvae_version": "0.8.0"})
+    write_text(first / "config.yaml", "seed: 1")
+    assert rates() == [5e-5, 5e-5]

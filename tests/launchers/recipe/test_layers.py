@@ -154,10 +154,12 @@ def test_the_files_seeds_win_unless_an_earlier_release_began_the_study():
     name = file("s.yaml", extends=PREDICTION, seeds=[7, 8], stages={"latte": {"set": {"steps": 9}}})
     asked = study(name, "size=mini")
     assert (asked.seeds, values_in(asked, "latte", "steps")) == ((7, 8), {9})
-    write_json(asked.folder / "runs/vae/old/provenance.json", {"pvvae_version": "0.7.0"})
+    run = study(PREDICTION, "size=mini").whole.cells[0].runs["vae"].folder
+    write_json(run / "provenance.json", {"pvvae_version": "0.7.0"})
+    write_text(run / "config.yaml", "seed: 0")
     begun = study(name, "size=mini")
     assert begun.whole.tasks.keys() == study(PREDICTION, "size=mini").whole.tasks.keys()
-    assert "lack your seeds=[7, 8], stages.latte.set.steps=9;" in begun.notes[-1]
+    assert "with seeds=[0, 1, 2, 3], with stages.latte.set.steps=2500;" in begun.notes[-1]
 
 
 def test_a_backbones_channels_win_unless_an_earlier_release_began_the_pipeline():
@@ -170,7 +172,7 @@ def test_a_backbones_channels_win_unless_an_earlier_release_began_the_pipeline()
     write_text(Path(then.run, "metrics.jsonl"), json.dumps({"step": 1, "kind": "train"}) + "\n")
     begun = paper(*words)
     assert configs_of(begun)["predictive"] == then
-    assert "lack your backbone.latent_channels=32;" in begun.notes[-1]
+    assert "with predictive.backbone.latent_channels=16" in begun.notes[-1]
 
 
 @pytest.mark.parametrize("name", ["lab.yaml", "tiny.yaml"])

@@ -143,4 +143,4 @@ def test_a_pipeline_that_began_with_the_other_rates_keeps_them():
     begin(configs_of(paper(*words, "optimizer.lr=8e-3"))["image_pretrain"], "0.8.0")
     begun = paper(*words)
     assert chosen(configs_of(begun)["latte"]) == ("adamw", 0.012)
-    assert "began before 0.9.0 and lack the learning rates of adamw;" in begun.notes[-1]
+    assert "with latte.optimizer.lr=0.012;" in begun.notes[-1]

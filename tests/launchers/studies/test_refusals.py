@@ -8,9 +8,7 @@ import yaml
 from launchers import cli
 from pvvae.config.codec import SHIPPED_CONFIGS
 from pvvae.errors import ConfigError
-from pvvae.workflows.study.answerable import inherited_shortcomings, is_released, shortcomings
 from pvvae.workflows.study.scaling import power_law_analysis
-from pvvae.workflows.study.spec.study import read_study
 
 
 @pytest.fixture
@@ -64,14 +62,11 @@ def test_a_claim_about_a_row_that_is_not_run_is_refused(study):
     assert status == 2 and "claims[0]: arm:" in said
 
 
-def test_a_released_study_passes_on_only_its_own_shortcomings(path, monkeypatch):
+def test_a_shipped_study_is_checked_like_any_other(tmp_path, monkeypatch, capsys):
     monkeypatch.setattr(power_law_analysis, "FEWEST", 5)  # the study has four sizes
-    released = SHIPPED_CONFIGS / "studies/real_video.yaml"
-    path.write_text("extends: configs/studies/real_video.yaml\n")
-    assert is_released(released) and not is_released(path)
-    inherited = inherited_shortcomings(path)
-    assert inherited and set(shortcomings(read_study(path), [0, 1])) == inherited
-    assert set(shortcomings(read_study(path), [0])) > inherited
+    path = SHIPPED_CONFIGS / "studies/real_video.yaml"
+    assert cli.main(["study", str(path), f"folder={tmp_path}", "--dry-run", "--no-check"]) == 2
+    assert "a scaling law needs 5 sizes" in capsys.readouterr().err
 
 
 def test_a_report_of_a_missing_folder_is_refused(study, tmp_path):

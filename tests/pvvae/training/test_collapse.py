@@ -9,7 +9,7 @@ import torch
 
 from launchers.status.runs import status_of
 from pvvae.errors import ConfigError
-from pvvae.run.declarations import STOPS_COLLAPSE, read_provenance
+from pvvae.run.declarations import read_provenance
 from pvvae.run.folder import (
     abandoned_folders,
     checkpoint_folders,
@@ -18,6 +18,7 @@ from pvvae.run.folder import (
     step_of_folder,
 )
 from pvvae.run.run import Run, RunConfig
+from pvvae.stored.steps import STOPS_COLLAPSE
 from pvvae.training.collapse import CollapseDetector
 from pvvae.training.loop import LoopConfig, run_loop
 from pvvae.training.monitoring.alerts import UnusedLatents

@@ -12,7 +12,8 @@ from pvvae.run.declarations import read_provenance
 from pvvae.run.folder import is_run, read_config
 from pvvae.run.inputs import CAPTIONS, changed_inputs, in_words
 from pvvae.run.outdated import changes_under
-from pvvae.run.resume import MIGRATED, bound, migrate
+from pvvae.run.resume import bound
+from pvvae.stored.runs import MIGRATED, migrate
 from pvvae.workflows.study.outcomes import Outcome
 from pvvae.workflows.study.runs.rate_choice import stored_choice
 from pvvae.workflows.study.spec.entries import REFERENCE, referred

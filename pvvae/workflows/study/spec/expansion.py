@@ -14,7 +14,6 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
 
-from pvvae.config.layers import Rules, applies
 from pvvae.errors import ConfigError
 from pvvae.run.folder import is_run
 from pvvae.run.inputs import changed_inputs
@@ -34,9 +33,6 @@ DIGITS = 8
 """Hex digits kept of a run's address (config hash). Ours: 1,000 runs collide with chance 1e-4."""
 LONGEST = 48
 """Characters of a label in a folder's name. Ours: a line of `pvvae status` stays readable."""
-UNNAMED_ROWS = (("drop", "batch"), ("ratio", "100%"), ("pad", "Learnable"))
-"""The factors and labels of shipped rows that state a default. Their runs' folders have no label,
-since the rows of 0.8.0 set nothing, and users' scripts may name those folders."""
 
 Resolve = Callable[[str, Sets], Mapping[str, Any]]
 """A function from a stage and its overrides to its full config; ``$NAME`` stays unresolved."""
@@ -310,8 +306,7 @@ class _Expander:
         content = [stage, text, drawn, needs, *(swept or ())]
         address = _digest([*content, *self._code(stage, sets, _digest(content))])
         if address not in self._tasks:
-            labels = {f for a in needs.values() for f in self._labels[a]}
-            labels |= {f for f in own if (f, own[f]) not in UNNAMED_ROWS}
+            labels = {f for a in needs.values() for f in self._labels[a]} | own.keys()
             # This arm's values: a run that it builds on may bear another arm's.
             self._labels[address] = {f: arm[f] for f in arm if f in labels}
             folders = {name: str(task.folder) for name, task in needed.items()}
@@ -335,9 +330,8 @@ class _Expander:
     def _code(self, stage: str, sets: Sets, address: str) -> Sequence[str]:
         """The digests of code that enter a run's address, which is ``address`` without them."""
         code = self._code_of(stage, sets)
-        if not (code or self._study.plugins) or applies(Rules.V0_9):
+        if not (code or self._study.plugins) or self._study.hash_plugins:
             return code
-        # Earlier releases left code out, and their runs stay valid until it is edited.
         if (run := self._there.get(address[:DIGITS])) is None or not is_run(run):
             return ()
         return sorted(one.now.digest for one in changed_inputs(run) if one.input.holds == "code")

@@ -16,16 +16,11 @@ from pvvae.config.layers import (
     ABSENT,
     COMMAND_LINE,
     Change,
-    Rules,
-    applies,
     config_files,
     file_change,
     found_at,
-    is_ours,
-    user_wins,
 )
 from pvvae.config.overrides import dotted
-from pvvae.config.reading import read_object
 from pvvae.errors import ConfigError
 
 Files = list[tuple[Path, dict[str, Any]]]
@@ -33,9 +28,7 @@ Keys = tuple[Any, ...]
 SECTIONS = ("with_variables", "with_size", "with_balls", "optional", "added")
 REMOVABLE = {"stages": 1, "measures": 1, "costs": 1, "sizes": 1, "slurm": 1, "factors": 3}
 """The keys in which a section removes an entry with null, and down to which depth."""
-FORMER_SECTIONS = Path(__file__).with_name("former_sections.json")
-"""The sections that 0.7.0 had where shipped studies now name a file. They merge with a user's
-file in another way, so the studies that began with them need them to find their runs."""
+SHAPING_RUNS = ("variables", "seeds", "stages", "sizes", "factors")
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -66,6 +59,16 @@ class MergedStudy:
 
     data: dict[str, Any]
     parts: Sequence[Change]
+    overruled: Mapping[Keys, Any]
+    """The values of our sections that have given way to the user's."""
+
+    def overrulings(self) -> Iterator[Change]:
+        """For each of those values, the place in which the user has given another."""
+        mine = [part for part in self.parts if part.author == "user"]
+        for keys, ours in self.overruled.items():
+            stating = (part for part in mine[::-1] if found_at(part.sets, keys[:3]) is not ABSENT)
+            overrules = {".".join(map(str, keys)): None if ours is ABSENT else ours}
+            yield replace(next(stating, mine[-1]), sets={}, overrules=overrules)
 
     def changes(self, *keys: Any) -> list[Change]:
         """What each of those gives in one place, such as the ``set`` of a stage."""
@@ -85,7 +88,6 @@ def merge_study(path: Path, overrides: Sequence[str], conditions: Conditions) ->
     """
     whole, typed = codec.read_yaml(path), codec.apply_overrides({}, overrides)
     files, choice = config_files(path), conditions.choice(whole)
-    typed = _without_ignored_sections(typed, whole, conditions, choice)
     files, replaced = _with_design(files, choice)
     if replaced is not None:
         plugins = [str((f.parent / p).resolve()) for f, d in files for p in d.get("plugins") or ()]
@@ -101,35 +103,23 @@ def merge_study(path: Path, overrides: Sequence[str], conditions: Conditions) ->
 
     parts = [file_change("design", file, view(own)) for file, own in files]
     parts.append(Change("key", COMMAND_LINE, codec.merge(view(typed), typed), "user"))
-    mine = view(_merge_all([own for file, own in files if not is_ours(file)]))
+    mine = view(_merge_all([own for file, own in files if not shipped_name(file)]))
+    overruled: dict[Keys, Any] = {}
     if applied or replaced:
-        data = _with_users_keys(data, codec.merge(mine, view(typed)), conditions, typed=typed)
+        stated = codec.merge(mine, view(typed))
+        data, overruled = _with_users_keys(data, stated, conditions, typed=typed)
     data = deepcopy(codec.apply_overrides(data, overrides))
     for own in (mine, typed):
-        _keep_stage_keys(path, data, own, conditions, later={} if own is typed else typed)
+        later = {} if own is typed else typed
+        overruled |= _keep_stage_keys(path, data, own, conditions, later=later)
     data["laws"] = _without_nulls(data.get("laws"), 1)
-    return MergedStudy(data, parts)
-
-
-def _without_ignored_sections(
-    typed: dict[str, Any], whole: Mapping[str, Any], conditions: Conditions, choice: Keys
-) -> dict[str, Any]:
-    """The typed keys, without the sections that were ignored if the study began before 0.8.0."""
-    sections = [choice, ("optional",), *[("with_variables",)] * conditions.adapted]
-    sections += [] if whole.get("added") else [("added",)]
-    lost = {
-        keys[0]
-        for section in sections
-        for keys, value in _leaves(_mapping(typed, *section), section)
-        if not user_wins(".".join(map(str, keys)), value, since=Rules.V0_7_CONTINUED)
-    }
-    return {key: value for key, value in typed.items() if key not in lost}
+    return MergedStudy(data, parts, overruled)
 
 
 def _with_design(files: Files, choice: Keys) -> tuple[Files, dict[str, Any] | None]:
     """Where a section names a file, put that in the place of the file that has the section.
 
-    Also returns what that section did before 0.8.0 to the keys of the files that extend it.
+    Also returns the values in which the two differ, among the keys that the user's files state.
     """
     for number, (file, data) in reversed(list(enumerate(files))):
         if None in (name := found_at(data, choice), data.get(choice[0], ABSENT)):
@@ -137,9 +127,7 @@ def _with_design(files: Files, choice: Keys) -> tuple[Files, dict[str, Any] | No
         if isinstance(name, str):
             design = find_config(name, file.parent)
             above = files[number + 1 :]
-            stated = _merge_all([own for other, own in above if not is_ours(other)])
-            if former := _former_sections(file, choice, [own for _, own in above]):
-                return [*files[:number], (file, data | former), *above], {}
+            stated = _merge_all([own for other, own in above if not shipped_name(other)])
             changed = _difference(codec.read_yaml(file), codec.read_yaml(design), stated)
             if isinstance(variables := changed.get("variables"), dict):
                 for key in ("size", "videos"):
@@ -150,18 +138,6 @@ def _with_design(files: Files, choice: Keys) -> tuple[Files, dict[str, Any] | No
             folder = {key: value for key, value in codec.read_yaml(file).items() if key == "folder"}
             return [*config_files(design), (file, folder), *above], changed
     return files, None
-
-
-def _former_sections(file: Path, choice: Keys, above: Sequence[Mapping[str, Any]]) -> Any:
-    """The sections that a file had in 0.7.0, if the study began then and ``above`` changes them."""
-    sections = read_object(FORMER_SECTIONS).get(shipped_name(file) or "", {})
-    stated = [keys for own in above for keys, _ in _leaves(own)]
-    meet = any(
-        keys[: len(other)] == other[: len(keys)]
-        for keys, _ in _leaves(_mapping(sections, *choice))
-        for other in stated
-    )
-    return sections if meet and not applies(Rules.V0_7_CONTINUED) else None
 
 
 def _difference(old: Mapping[str, Any], new: Mapping[str, Any], within: Mapping[str, Any]) -> Any:
@@ -207,8 +183,9 @@ def _with_users_keys(
     conditions: Conditions,
     *,
     typed: Mapping[str, Any],
-) -> dict[str, Any]:
-    """Put back what the user's files say, wherever a section has replaced it."""
+) -> tuple[dict[str, Any], dict[Keys, Any]]:
+    """Put back what the user's files say. Also returns what our sections had given the runs."""
+    overruled: dict[Keys, Any] = {}
     for keys, value in _leaves(mine):
         now = found_at(data, keys)
         holds = now == value or (value is None and now is ABSENT)
@@ -216,9 +193,10 @@ def _with_users_keys(
         is_idle = keys[0] == "sizes" and len(keys) > 1 and not conditions.has_size(keys[1])
         if holds or is_idle or found_at(typed, keys) is not ABSENT:
             continue
-        if user_wins(".".join(map(str, keys)), value):
-            data = _merged(data, functools.reduce(lambda v, key: {key: v}, reversed(keys), value))
-    return data
+        is_removal = value is None and isinstance(now, Mapping)
+        overruled |= {keys: now} if keys[0] in SHAPING_RUNS and not is_removal else {}
+        data = _merged(data, functools.reduce(lambda v, key: {key: v}, reversed(keys), value))
+    return data, overruled
 
 
 def _keep_stage_keys(
@@ -228,8 +206,12 @@ def _keep_stage_keys(
     conditions: Conditions,
     *,
     later: Mapping[str, Any],
-) -> None:
-    """Let the user's keys of a stage win over other spellings of them, and over ``sizes``."""
+) -> dict[Keys, Any]:
+    """Let the user's keys of a stage win over other spellings of them, and over ``sizes``.
+
+    Returns the values that they replace.
+    """
+    overruled: dict[Keys, Any] = {}
     stages, sizes = (_mapping(data, key) for key in ("stages", "sizes"))
     for name, entry in stages.items():
         if not (mine := _flat(own, "stages", name, "set")) or not (sets := _mapping(entry, "set")):
@@ -246,10 +228,11 @@ def _keep_stage_keys(
             also_mine = _flat(own, "sizes", label, name) | _flat(later, "sizes", label, name)
             for key, value in mine.items():
                 now = found_at(codec.apply_values({}, _texts(sets | target)), key)
-                is_lost = value not in (now, {}) and key not in also_mine
-                if is_lost and user_wins(f"stages.{name}.set.{key}", value):
+                if value not in (now, {}) and key not in also_mine:
+                    overruled["stages", name, "set", key] = now
                     target.pop(key, None)
                     target[key] = value
+    return overruled
 
 
 def _mapping(data: Any, *keys: Any) -> dict[Any, Any]:

@@ -139,6 +139,11 @@ class DeclaredStudy:
     time."""
     plugins: tuple[str, ...] = ()
     """Python files that register networks or parts of the objective, for all stages."""
+    hash_plugins: bool = True
+    """Whether a run's hash covers the code of its plugins from the start. Otherwise, it does so
+    once that code has been edited."""
+    exact_scores: bool = True
+    """Whether the path error takes the place of a shipped study's gFVD on ``videos=toy:balls``."""
 
     def arm(self, chosen: str | Mapping[str, str]) -> dict[str, str]:
         """Complete ``chosen`` with the baseline value of every factor that it omits.

@@ -1,0 +1,85 @@
+"""The overrides with which a pipeline or a study goes on as an earlier release began it.
+
+Before 0.9.0, some values of ours replaced the user's, and some results had other designs. Each such
+behaviour is an ordinary override today. It holds for every stage, whether or not that has started.
+"""
+
+from collections.abc import Callable, Iterable, Sequence
+from contextlib import suppress
+from pathlib import Path
+from typing import Any
+
+from pvvae.config.codec import name_in_configs
+from pvvae.config.layers import Change
+from pvvae.config.overrides import merge, write_override
+from pvvae.errors import ConfigError
+from pvvae.stored.steps import PROVENANCE, Release, release_of
+
+SECTIONS = ("with_size.", "with_balls.", "with_variables.", "optional.")
+"""The parts of a study that could not be changed from the command line before 0.8.0."""
+
+
+def former_releases(files: Iterable[Path]) -> list[Release]:
+    """The releases with other rules than today's that wrote any of these files, oldest first."""
+    found = {max(release, (0, 7)) for release in map(release_of, files) if release}
+    return sorted(release for release in found if release < (0, 9))
+
+
+def had_shared_clip_keys(run: Path) -> bool:
+    """Whether ``fps=`` and its like reached a run even if it has them under other keys."""
+    release = release_of(run / PROVENANCE)
+    return release is not None and release >= (0, 5)
+
+
+def study_words(words: Sequence[str], release: Release, *, has_variables: bool) -> list[str]:
+    """The command line that gives a study the design which ``words`` gave it in that release."""
+    heeded = [word for word in words if release >= (0, 8) or not word.startswith(SECTIONS)]
+    unadapted = [] if has_variables else ["with_variables=null"]
+    return ["exact_scores=false", "hash_plugins=false", *unadapted, *heeded]
+
+
+def former_values(overrulings: Iterable[Change], release: Release) -> list[str]:
+    """As overrides, the values of ours that still held in that release against these changes."""
+    values: dict[str, Any] = {}
+    for change in overrulings:
+        # 0.8.0 took every file below configs for ours, and kept the rates of another optimizer.
+        is_below = name_in_configs(Path(change.source.partition(", ")[0])) is not None
+        if release < (0, 8) or is_below or change.author == "us":
+            values = merge(values, change.overrules)
+    return [write_override(path, value) for path, value in values.items()]
+
+
+def as_begun(
+    words: Sequence[str],
+    releases: Sequence[Release],
+    words_of: Callable[[Release], Sequence[str]],
+    kept: Callable[[Sequence[str]], int],
+) -> Sequence[str]:
+    """Choose between today's command line and its equivalents in earlier releases.
+
+    The one that keeps the most runs wins, and among those that of the oldest release.
+
+    Args:
+        words: the user's overrides.
+        releases: from :func:`former_releases`.
+        words_of: the overrides that give what ``words`` gave in a release.
+        kept: the number of begun runs that have the settings of these overrides.
+    """
+    most = 0
+    chosen = words
+    for release in reversed(releases):
+        with suppress(ConfigError):  # the user's files may have changed since
+            if (former := words_of(release)) != words:
+                count, most = kept(former), most or max(kept(words), 1)
+                chosen, most = (former, count) if count >= most else (chosen, most)
+    return chosen
+
+
+def note(folder: Path, words: Sequence[str], former: Sequence[str]) -> str:
+    """The line that tells the user how the overrides ``former`` differ from the typed ``words``."""
+    differences = [f"with {word}" for word in former if word not in words]
+    differences += [f"without {word}" for word in words if word not in former]
+    return (
+        f"{folder}: goes on as an earlier release began it, {', '.join(differences)}; set folder= "
+        "to a new one to get today's values"
+    )

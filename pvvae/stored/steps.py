@@ -1,0 +1,105 @@
+"""Reading stored mappings in today's form, with one step for each change of their format.
+
+A step is a function from one mapping to the next. It works in memory, since stored folders may be
+shared or read-only, and it leaves a mapping of a later form as it is.
+"""
+
+import functools
+import re
+from collections.abc import Callable, Mapping, Sequence
+from pathlib import Path
+from typing import Any, Literal
+
+from pvvae import formats
+from pvvae.config.reading import expected_form, read_object
+from pvvae.errors import ConfigError
+
+type Stored = dict[str, Any]
+type Release = tuple[int, int]
+"""The major and the minor version."""
+type Kind = Literal["run_config", "provenance", "data_facts", "clip_manifest", "jobs"]
+
+PROVENANCE = "provenance.json"
+"""In the run folder. Its version stamp covers the whole folder."""
+STOPS_COLLAPSE = "stops_collapse"
+"""Key in it: whether the run rolls back after a collapse by default."""
+PLANAR = "planar_crops"
+"""Key in a run's ``data.json``: whether a VAE's run crops videos before they become RGB."""
+WINDOWED_STAGES = ("extract_latents", "evaluate_generation", "evaluate_reconstruction")
+
+
+def read(kind: Kind, path: Path) -> Stored:
+    """A JSON file in today's form, without its stamp.
+
+    Raises:
+        ConfigError: if it is missing or damaged, or if a later release has written it.
+    """
+    data = formats.check(read_object(path), path)
+    with expected_form(path):
+        return upgraded(kind, data)
+
+
+def upgraded(kind: Kind, data: Mapping[str, Any]) -> Stored:
+    """A mapping that has been read already, in today's form."""
+    return functools.reduce(lambda earlier, step: step(earlier), STEPS[kind], dict(data))
+
+
+def release_of(path: Path) -> Release | None:
+    """The release that wrote a JSON file; None if the file is missing or damaged."""
+    try:
+        version = read_object(path).get(formats.RELEASE_KEY, "0.1.0")
+    except ConfigError:
+        return None
+    found = re.match(r"(\d+)\.(\d+)", str(version))
+    return (int(found[1]), int(found[2])) if found else None
+
+
+def equal_shares(config: Stored) -> Stored:
+    """Before 0.4.0, all classes were sampled equally often."""
+    return {"class_shares": "equal"} | config if config.get("stage") == "generate" else config
+
+
+def first_windows(config: Stored) -> Stored:
+    """Before 0.5.0, a stage took only the first clip of each stored video."""
+    return {"windows": "first"} | config if config.get("stage") in WINDOWED_STAGES else config
+
+
+def warned_collapses(provenance: Stored) -> Stored:
+    """Before 0.7.0, a run went on after a collapse."""
+    return {STOPS_COLLAPSE: False} | provenance
+
+
+def rgb_crops(facts: Stored) -> Stored:
+    """Before 0.7.0, videos became RGB before they were cropped."""
+    return {PLANAR: False} | facts
+
+
+def own_rates(manifest: Stored) -> Stored:
+    """Before 0.5.0, an evaluation took the first clip of each video, whatever rate was asked."""
+    draw = {"fps": None, "windows": "first"} | manifest["draw"]
+    return manifest | {"draw": draw, "ignores_fps": "windows" not in manifest["draw"]}
+
+
+def still_camera(manifest: Stored) -> Stored:
+    """The clips of an evaluation could at first not be given a camera motion."""
+    return manifest | {"draw": {"camera_motion": 0.0} | manifest["draw"]}
+
+
+def needs_by_name(jobs: Stored) -> Stored:
+    """Before 0.5.0, the record of a Slurm job had only the ids of the jobs that it waited for."""
+    names = {record["job"]: name for name, record in jobs.items()}
+    return {
+        name: {"needs": [names[j] for j in one.get("after", ()) if j in names], "when": "afterok"}
+        | one
+        for name, one in jobs.items()
+    }
+
+
+STEPS: Mapping[Kind, Sequence[Callable[[Stored], Stored]]] = {
+    "run_config": (equal_shares, first_windows),
+    "provenance": (warned_collapses,),
+    "data_facts": (rgb_crops,),
+    "clip_manifest": (own_rates, still_camera),
+    "jobs": (needs_by_name,),
+}
+"""The steps of each format, oldest first."""
