@@ -6,7 +6,6 @@ It resubmits killed jobs and their dependents, and submits as many waiting jobs 
 program, this file is the guard.
 """
 
-import fcntl
 import hashlib
 import os
 import re
@@ -36,6 +35,7 @@ from pvvae.accelerator import CHOSEN
 from pvvae.config.reading import read_object
 from pvvae.errors import ConfigError
 from pvvae.files import names_in, write_json
+from pvvae.run.locks import lock
 from pvvae.stored.steps import upgraded
 
 # --- Calling sbatch, and handling its refusals
@@ -227,7 +227,7 @@ def locked(path: Path) -> Iterator[None]:
     path.parent.mkdir(parents=True, exist_ok=True)
     with path.with_name(f".{path.name.lstrip('.')}.lock").open("a") as file:
         with suppress(OSError):
-            fcntl.flock(file, fcntl.LOCK_EX)
+            lock(file, wait=True)
         yield
 
 
