@@ -27,7 +27,6 @@ setup(
     ],
     package_dir={"launchers.configs": "configs"},  # by itself the name is another project's
     package_data={
-        "arch": ["aliases.toml"],
         "pvvae.stored": ["*.json"],
         "launchers.configs": ["**/*.yaml", "**/*.csv", "shipped.txt"],
         "pvvae.pretrained": ["models/*", "models/*/*", "models/*/*/*"],
@@ -57,6 +56,12 @@ setup(
         "scipy>=1.18",
         "shtab>=1.14",
         "tqdm>=4.70",
+        "chardet>=7.9",
+        "diskcache>=5.6.4",
+        "httpx2[socks]>=2.19",  # without the extra, a SOCKS proxy fails every request
+        "humanize>=4.17",
+        "tabulate>=0.10",
+        "tenacity>=9.3",
     ],
     extras_require={
         # These two cannot share an environment. `pvvae doctor --install-kernels` chooses one.
@@ -86,6 +91,7 @@ setup(
             f"trackio{UNTIL_3_14}",
             "transformers>=5.27",  # pipelines of diffusers do not import without it
             "types-PyYAML",
+            "types-tabulate",
         ],
     },
     entry_points={"console_scripts": ["pvvae = pvvae.launch:run"]},
