@@ -108,16 +108,6 @@ def smaller(options: Options, site: Site) -> dict[str, Any]:
     return _within_cap(cap, options) if cap and cap.most else {}
 
 
-def remedy(options: Options, site: Site, *, prefix: str = "slurm.") -> str | None:
-    """Explain a :func:`misfit` and suggest likely overrides, without testing them with Slurm."""
-    others = [] if _suitable(options, site) else partitions_to_try(options, site)
-    keys = {"partition": others[0].name} if others else {}
-    keys |= smaller({**options, **keys}, site)
-    words = " ".join(f"{prefix}{key}={value}" for key, value in keys.items())
-    why = misfit(options, site)
-    return f"{why}; add `{words}` to the command" if why and keys else None
-
-
 def _within_partition(partition: Partition, options: Options) -> dict[str, Any]:
     """Options for as many of the requested GPUs as the partition has; empty if it has them all."""
     asked, nodes = gpus_per_node(options), resources.fewest_nodes(options)

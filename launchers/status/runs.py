@@ -10,6 +10,8 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any
 
+from tabulate import tabulate
+
 from launchers.closing import fitted
 from launchers.slurm.queue import Queued, Record, job_of, queued_jobs
 from launchers.slurm.standing import Standing, Standings, queued_standing, submitted_below
@@ -64,10 +66,10 @@ def print_status(folder: Path) -> None:
     """
     status = status_of(folder)
     rows, notes = status.rows, status.notes
-    widths = [max(map(len, column)) for column in zip(*rows, strict=True)]
-    for row in rows:
-        cells = (f"{cell:<{width}}" for cell, width in zip(row, widths, strict=True) if width)
-        print(fitted("  ".join(cells).rstrip(), state=row[2]))
+    filled = [map(one_line, column) for column in zip(*rows, strict=True) if any(column)]
+    text = tabulate(zip(*filled, strict=True), tablefmt="plain", disable_numparse=True)
+    for row, line in zip(rows, text.splitlines(), strict=True):
+        print(fitted(line, state=row[2]))
     if len(rows) >= SUMMARY_FROM:
         print(_counted([row[2].split(",")[0] for row in rows]))
     if notes:

@@ -187,19 +187,6 @@ class ClipBatch:
     captions: tuple[str, ...] = ()
 
 
-def check_shards(index: ShardIndex, processes: int) -> None:
-    """Refuse more processes than shards, for programs that give each process its own files.
-
-    Raises:
-        ConfigError: saying how to pack.
-    """
-    if processes > index.num_shards:
-        raise ConfigError(
-            f"{index.where}: {index.num_shards} shards for {processes} processes; pack again with "
-            f"--shards {processes} or more"
-        )
-
-
 def drawn_caption(captions: Sequence[str], *, seed: int, position: int) -> str:
     """One of a clip's captions, chosen by the seed and the clip's position in the run."""
     if len(captions) <= 1:

@@ -319,7 +319,6 @@ def export_generator(
     generator: Generator,
     folder: Path,
     *,
-    vae: Path | None = None,
     step: int | None = None,
     average: bool = True,
 ) -> AutoencoderConfig:
@@ -328,7 +327,6 @@ def export_generator(
     Args:
         generator: the generator to export.
         folder: the output folder.
-        vae: replaces the generator's own, and must have the same encoder.
         step: the step of the checkpoint to export; None means the newest.
         average: whether to take a run's averaged weights.
 
@@ -337,10 +335,7 @@ def export_generator(
     """
     if folder.is_file():
         raise ConfigError(f"{folder}: is a file; name a folder")
-    if vae is None:
-        source, network = generator.own_vae(key="--vae")
-    else:
-        source, network = str(vae), generator.vae(str(vae), key="--vae")
+    source, network = generator.own_vae(key="--vae")
     if not isinstance(source, str):
         raise ConfigError(
             f"{generator.name}: its VAE is {source.name}, whose code is another project's; export "

@@ -237,6 +237,8 @@ def _prediction(arguments: argparse.Namespace) -> int:
 
 
 def _paths(arguments: argparse.Namespace) -> int:
+    from tabulate import tabulate
+
     if arguments.json is not None:
         check_output(arguments.json, overwrite=arguments.overwrite)
     labels = labels_of(arguments.runs)
@@ -251,10 +253,11 @@ def _paths(arguments: argparse.Namespace) -> int:
         num=arguments.num,
         seed=arguments.seed,
     )
-    width = max(map(len, labels))
-    for label, results in found.items():
-        values = [f"{name} {value.value:z.4f}" for name, value in results.metrics.items()]
-        print(f"{label.ljust(width)}  {'  '.join(values)}")
+    rows = [
+        [label, *(f"{name} {value.value:z.4f}" for name, value in results.metrics.items())]
+        for label, results in found.items()
+    ]
+    print(tabulate(rows, tablefmt="plain", disable_numparse=True))
     if arguments.json is not None:
         plain = {label: results.plain() for label, results in found.items()}
         sources = dict(zip(labels, map(str, arguments.runs), strict=True))

@@ -6,6 +6,8 @@ import statistics
 from collections.abc import Mapping, Sequence
 from typing import Any
 
+from tabulate import tabulate
+
 from arch.ranges import Count, Number
 from launchers.arguments import clip_of, number
 from launchers.lab.bench.models import builder, declare_models
@@ -151,11 +153,7 @@ def table(result: Mapping[str, Any]) -> str:
                 f"{speed / result['ceiling_flops_per_second']:.0%}",
             ]
         )
-    widths = [max(map(len, column)) for column in zip(*rows, strict=True)]
-    lines = [
-        "  ".join(cell.rjust(width) for cell, width in zip(row, widths, strict=True))
-        for row in rows
-    ]
+    lines = [tabulate(rows, tablefmt="plain", disable_numparse=True, stralign="right")]
     rates, protocol = result["flops_per_second"], result["protocol"]
     fastest = max(rates, key=rates.get)
     lines.append(

@@ -1,6 +1,5 @@
 """Clips as files: reading ``.npy`` arrays, and writing videos, GIFs and folders of images."""
 
-from collections.abc import Callable
 from functools import partial
 from io import BytesIO
 from pathlib import Path
@@ -78,10 +77,6 @@ def contact_sheet(clips: list[Frames]) -> Frames:
     return np.concatenate([np.concatenate(row, axis=2) for row in full], axis=1)
 
 
-MILLISECONDS = 1000 // SAMPLE_FPS
-"""The duration of a frame at the default rate."""
-
-
 def write_mp4(stem: Path, clip: Frames, *, fps: float = SAMPLE_FPS) -> None:
     """Write ``STEM.mp4`` in H.264, which is lossy."""
     write_video(stem.with_name(f"{stem.name}.mp4"), clip, fps=fps)
@@ -102,11 +97,3 @@ def write_frames(stem: Path, clip: Frames) -> None:
 
 def _put(content: bytes, path: Path) -> None:
     path.write_bytes(content)
-
-
-WRITERS: dict[str, Callable[[Path, Frames], None]] = {
-    "mp4": write_mp4,
-    "gif": write_gif,
-    "frames": write_frames,
-}
-"""The writer for each format name. Each raises a ConfigError if it cannot write."""

@@ -138,15 +138,13 @@ class Timeline:
         )
 
 
-def read_timeline(
-    source: Path | str | bytes, *, name: str | None = None, frames: int | None = None
-) -> Timeline:
+def read_timeline(source: Path | str | bytes, *, frames: int | None = None) -> Timeline:
     """Find a video's timestamps and pixel shape by decoding it, or its first ``frames`` frames.
 
     Raises:
         ConfigError: if it cannot be read to there, or has no frame.
     """
-    with opened(source, name) as (container, stream):
+    with opened(source, None) as (container, stream):
         marks: list[tuple[int | None, int]] = []
         aspect = sample_aspect(stream)
         for frame in islice(decoded(container, stream, source), frames):
@@ -156,7 +154,7 @@ def read_timeline(
         rate = Fraction(stream.average_rate or stream.guessed_rate or USUAL_RATE)
         tick = Fraction(stream.time_base)
     if not marks:
-        raise ConfigError(f"{source_name(source, name)}: has no frame")
+        raise ConfigError(f"{source_name(source, None)}: has no frame")
     times = _times(marks, tick, rate)
     return Timeline(
         frames=len(marks),

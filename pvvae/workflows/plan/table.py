@@ -4,6 +4,8 @@ import dataclasses
 from collections.abc import Sequence
 from typing import Any
 
+from tabulate import tabulate
+
 from pvvae.data.idle_processes import idle_line
 from pvvae.data.schedule import Bucket
 from pvvae.engine import Recomputed
@@ -260,15 +262,14 @@ def _gib(size: int) -> str:
 
 def columns(heads: Sequence[str], rows: Sequence[Sequence[str]], *, least: int = 9) -> str:
     """A text table. Columns after the first are right-aligned, and at least ``least`` wide."""
-    lines = [heads, *rows]
-    widths = [max(len(line[i]) for line in lines) for i in range(len(heads))]
-    first, *others = widths
-
-    def line(cells: Sequence[str]) -> str:
-        right = (f"{cell:>{max(w, least)}}" for cell, w in zip(cells[1:], others, strict=True))
-        return f"{cells[0]:<{max(first, 18)}}  {'  '.join(right)}".rstrip()
-
-    return "\n".join(map(line, lines))
+    first, *others = heads
+    return tabulate(
+        [[first.ljust(18), *(head.rjust(least) for head in others)], *rows],
+        tablefmt="plain",
+        disable_numparse=True,
+        preserve_whitespace=True,
+        colalign=["left", *["right"] * len(others)],
+    )
 
 
 KINDS = {

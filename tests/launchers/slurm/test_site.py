@@ -11,7 +11,7 @@ from launchers.slurm.nodes import gpus_per_node
 from launchers.slurm.queue import Queued
 from launchers.slurm.site import Partition, Site, describe_site, read_site
 from launchers.slurm.site_check import check_requests
-from launchers.slurm.site_fit import barred, fitted, remedy
+from launchers.slurm.site_fit import barred, fitted, misfit, partitions_to_try, smaller
 from launchers.slurm.standing import oversized
 from pvvae.errors import ConfigError
 
@@ -103,12 +103,12 @@ def test_time_cores_and_the_queue_are_lowered_to_the_limits(cluster, more, jobs)
 
 def test_a_default_partition_without_gpus_lowers_nothing_and_is_named(cluster, monkeypatch):
     assert fitted(BASE, cluster) == (BASE, [])  # the cluster may send the job elsewhere
-    assert remedy(BASE | {"gpus-per-node": 8}, cluster) == (
-        "partition cpu has no GPUs; "
-        "add `slurm.partition=gpu slurm.gpus-per-node=4 slurm.nodes=2` to the command"
-    )
+    asked = BASE | {"gpus-per-node": 8}
+    assert misfit(asked, cluster) == "partition cpu has no GPUs"
+    assert partitions_to_try(asked, cluster)[0].name == "gpu"
+    assert smaller(asked | {"partition": "gpu"}, cluster) == {"gpus-per-node": 4, "nodes": 2}
     monkeypatch.setenv("SBATCH_PARTITION", "gpu")
-    assert remedy(BASE, cluster) is None
+    assert misfit(BASE, cluster) is None
 
 
 def test_a_job_is_planned_for_the_gpu_nodes_that_it_may_get(cluster, monkeypatch):
@@ -132,8 +132,7 @@ def test_a_remedy_gives_a_request_that_fits_and_has_no_more_gpus(seed):
     nodes, each = draw.randint(1, 4), draw.choice([1, 4, 8])
     forms = [("gpus-per-node", each), ("gres", f"gpu:h800:{each}"), ("gpus", nodes * each)]
     asked = dict([("nodes", nodes), draw.choice(forms)])
-    words = (remedy(asked, Site(partitions=(own,))) or "``").split("`")[1].split()
-    asked |= dict(word.removeprefix("slurm.").split("=") for word in words)
+    asked |= smaller(asked, Site(partitions=(own,)))
     assert gpus_per_node(asked) == min(each, has)
     assert 1 <= resources.fewest_nodes(asked) <= min(count, most or count)
     assert resources.fewest_nodes(asked) * gpus_per_node(asked) <= nodes * each

@@ -7,6 +7,8 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
+from tabulate import tabulate
+
 from launchers.arguments import add_blocks
 from pvvae.errors import ConfigError
 
@@ -77,14 +79,8 @@ def table(result: Mapping[str, Any]) -> str:
         clock, cpu = of["seconds"], of["cpu"]
         times = [f"{1000 * clock[way]:.1f}" for way in ("first", "second")]
         rows.append([name, *times, *_shown(clock), *_shown(cpu)])
-    widths = [max(map(len, column)) for column in zip(*rows, strict=True)]
-    lines = [
-        "  ".join(cell.rjust(width) for cell, width in zip(row, widths, strict=True))
-        for row in rows
-    ]
-    return "\n".join(
-        [*lines, f"loop/bare: {result['ratios']['loop/bare']:.3f}, the least of these"]
-    )
+    text = tabulate(rows, tablefmt="plain", disable_numparse=True, stralign="right")
+    return f"{text}\nloop/bare: {result['ratios']['loop/bare']:.3f}, the least of these"
 
 
 def _shown(ratio: Mapping[str, Any]) -> Sequence[str]:

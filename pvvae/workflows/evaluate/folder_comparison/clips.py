@@ -10,6 +10,7 @@ from pathlib import Path
 
 import numpy as np
 import torch
+from tabulate import tabulate
 
 from pvvae import seeding
 from pvvae.data.video.pixels import clip_digest, to_pixels
@@ -342,13 +343,7 @@ def table(results: Results) -> str:
     if floor is not None:
         half = floor["clips"]
         rows.append(("A against A", _number(floor["fvd"]), "", f"{half} + {half}, FVD"))
-    widths = [max(len(row[column]) for row in rows) for column in range(4)]
-    lines = [
-        "  ".join(
-            (row[0].ljust(widths[0]), row[1].rjust(widths[1]), row[2].ljust(widths[2]), row[3])
-        ).rstrip()
-        for row in rows
-    ]
+    lines = [tabulate(rows, tablefmt="plain", disable_numparse=True, colalign=("left", "right"))]
     if KEY in results.facts:
         lines += sentences(results.facts[KEY])
     return "\n".join([*lines, *_notes(results), f"protocol {results.plain()['protocol_hash']}"])

@@ -9,6 +9,7 @@ import numpy as np
 from matplotlib import rc_context
 from matplotlib.figure import Figure
 from matplotlib.ticker import MaxNLocator
+from tabulate import tabulate
 
 from pvvae.files import write_text
 from pvvae.metrics.results import Value
@@ -220,11 +221,7 @@ def text_table(found: Sequence[AnalysedVAE]) -> str:
         values = [one.results.metrics.get(name) for one in found]
         if any(value is not None for value in values):
             rows.append([name, *(_plain(value, score) for value in values)])
-    widths = [max(len(row[column]) for row in rows) for column in range(len(rows[0]))]
-    lines = [
-        "  ".join(cell.ljust(width) for cell, width in zip(row, widths, strict=True)).rstrip()
-        for row in rows
-    ]
+    lines = [tabulate(rows, tablefmt="plain", disable_numparse=True)]
     return "\n".join(lines + [f"note: {line}" for line in notes_on(found, named=str)])
 
 

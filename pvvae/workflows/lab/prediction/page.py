@@ -10,6 +10,7 @@ import numpy as np
 from matplotlib import rc_context
 from matplotlib.figure import Figure
 from matplotlib.ticker import MaxNLocator
+from tabulate import tabulate
 
 from pvvae import distributed
 from pvvae.autoencoder.long_video import through
@@ -211,11 +212,7 @@ def text_table(found: Sequence[AnalysedPrediction]) -> str:
     rows = [["", *(f"{one.label}, {one.observed} seen" for one in found)]]
     for name in found[0].results.metrics:
         rows.append([name, *(_plain(one.results.metrics[name], name) for one in found)])
-    widths = [max(len(row[column]) for row in rows) for column in range(len(rows[0]))]
-    return "\n".join(
-        "  ".join(cell.ljust(width) for cell, width in zip(row, widths, strict=True)).rstrip()
-        for row in rows
-    )
+    return tabulate(rows, tablefmt="plain", disable_numparse=True)
 
 
 def _plain(value: Value, name: str) -> str:

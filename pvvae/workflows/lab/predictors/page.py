@@ -12,6 +12,7 @@ import numpy as np
 from matplotlib import rc_context
 from matplotlib.figure import Figure
 from matplotlib.ticker import FuncFormatter, MaxNLocator
+from tabulate import tabulate
 
 from pvvae import formats
 from pvvae.files import write_json, write_text
@@ -143,11 +144,7 @@ def text_table(found: Predictors) -> str:
     for name, one in found.items():
         cells = [_words(getattr(one, key)) for key in HEADS]
         rows.append([label(name), str(one.runs), str(one.studies), *cells])
-    widths = [max(len(row[column]) for row in rows) for column in range(len(rows[0]))]
-    return "\n".join(
-        "  ".join(cell.ljust(width) for cell, width in zip(row, widths, strict=True)).rstrip()
-        for row in rows
-    )
+    return tabulate(rows, tablefmt="plain", disable_numparse=True)
 
 
 def label(name: str) -> str:

@@ -15,7 +15,7 @@ from pvvae.run.interface import VAES
 from pvvae.vae import TEACHER_COMPARISON
 from pvvae.workflows.pages import film
 from pvvae.workflows.pages.film import NARROWEST, Screen, player
-from pvvae.workflows.report.runs import curves, generated
+from pvvae.workflows.report.runs import curves
 from pvvae.workflows.report.runs.run_records import RunGroup
 from pvvae.workflows.report.runs.summary import name
 
@@ -196,11 +196,6 @@ def _reconstruction_card(key: str, index: int, truth: Frames, shown: Sequence[Ru
         f'<figure class="card">{player(key, input, made, observed=None, stills=())}'
         f"<figcaption>Clip {index + 1}</figcaption></figure>"
     )
-
-
-def samples(groups: Sequence[RunGroup]) -> str:
-    """The generated clips of all runs."""
-    return "".join(generated.samples(groups))
 
 
 def plots(groups: Sequence[RunGroup]) -> str:
