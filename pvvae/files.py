@@ -206,13 +206,6 @@ class _Written:
     write: Callable[[bytes], int]
 
 
-def in_units(size: float) -> str:
-    """Bytes as kB, MB, GB or TB."""
-    units = ((1e12, "TB"), (1e9, "GB"), (1e6, "MB"))
-    scale, unit = next((pair for pair in units if size >= pair[0]), (1e3, "kB"))
-    return f"{size / scale:.{0 if size >= 10 * scale else 1}f} {unit}"
-
-
 def is_on(file_system: str, path: Path | int) -> bool:
     """Whether a path, or an open file's descriptor, is on a file system such as "tmpfs"."""
     import psutil

@@ -2,8 +2,9 @@
 
 import json
 
+from humanize import naturalsize
+
 from arch.peers.diffusers import ImageVAEConfig
-from pvvae.files import in_units
 from tests.pvvae.diffusers.hub import Hub
 from tests.stages.tiny_text import write_encoder
 from tests.support.hub_files import client_of, files_in, vae_files
@@ -68,7 +69,7 @@ def test_after_the_check_a_job_sends_no_request_though_it_is_not_told_to_be_offl
         done = run_python(["-c", CHECK_THEN_RUN], env=client_of(hub, tmp_path))
     assert done.returncode == 0, done.stderr
     assert hub.requests[-1] == "/submitted"
-    size = in_units(sum(map(len, t5.values())))
+    size = naturalsize(sum(map(len, t5.values())))
     assert f"someone/t5: downloading {size} to {tmp_path}/hub" in done.stdout + done.stderr
     assert f"Fetching {len(t5)} files" in done.stderr
 

@@ -5,20 +5,15 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import TYPE_CHECKING
 
+from humanize import naturalsize
+
 if TYPE_CHECKING:
     from pvvae.run.run import RunConfig
 
 
-UNITS = ("B", "KiB", "MiB", "GiB", "TiB")
-
-
 def in_bytes(number: float) -> str:
     """Format a number of bytes with a binary unit, such as ``3.0 MiB`` for 3145728."""
-    for unit in UNITS[:-1]:
-        if abs(number) < 1024:
-            return f"{number:.0f} B" if unit == "B" else f"{number:.1f} {unit}"
-        number /= 1024
-    return f"{number:.1f} {UNITS[-1]}"
+    return naturalsize(number, binary=True)
 
 
 SHARED_MEMORY = Path("/dev/shm")

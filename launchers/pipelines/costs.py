@@ -9,6 +9,7 @@ from pathlib import Path
 from typing import Any
 
 import torch
+from humanize import naturalsize
 
 from launchers.closing import counted
 from launchers.jobs.command import ConsoleCommand
@@ -26,7 +27,6 @@ from pvvae.config.overrides import dotted
 from pvvae.denoiser.config import DenoiserTrainingConfig
 from pvvae.distributed import visible_cores
 from pvvae.errors import ConfigError, one_line
-from pvvae.files import in_units
 from pvvae.run.declarations import interface_of
 from pvvae.run.folder import checkpoint_folders
 from pvvae.run.interface import NETWORKS
@@ -336,7 +336,7 @@ def job_table(jobs: Sequence[JobCost], place: Place) -> list[str]:
         gib(max((job.cost.memory or 0 for job in left), default=0) or None),
         _hours(hours if is_timed else None),
         _hours(sum(job.gpus * (job.cost.hours or 0.0) for job in timed) if is_timed else None),
-        in_units(sum(job.cost.disk or 0 for job in left)),
+        naturalsize(sum(job.cost.disk or 0 for job in left)),
         "",
         "",
     ]
@@ -412,7 +412,7 @@ def _row(alike: Sequence[JobCost]) -> list[str]:
         gib(cost.memory),
         _hours(hours) + "*" * cost.is_measured,
         _hours(hours and hours * job.gpus) if job.gpus else "",
-        UNKNOWN if cost.disk is None else in_units(sum(one.cost.disk or 0 for one in alike)),
+        UNKNOWN if cost.disk is None else naturalsize(sum(one.cost.disk or 0 for one in alike)),
         *(use.cells if use else ("", "")),
     ]
 

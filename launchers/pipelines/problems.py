@@ -12,6 +12,8 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any
 
+from humanize import naturalsize
+
 from arch import registry
 from arch.interface import PeerConfig
 from arch.interop.diffusers_source import fetch_vae, is_local
@@ -34,7 +36,6 @@ from pvvae.addresses import is_remote
 from pvvae.data.latents.clip_timing import first_windows_note
 from pvvae.data.shards.index import ShardIndex
 from pvvae.errors import ConfigError, one_line, said_of
-from pvvae.files import in_units
 from pvvae.metrics import weight_catalog
 from pvvae.metrics.weight_loading import load
 from pvvae.pretrained import hub_cache
@@ -376,8 +377,8 @@ def _disk(jobs: Sequence[JobCost], *, probe: bool) -> Iterator[Problem]:
         least = sum(max(job.cost.least_disk - _written(job), 0) for job in own)
         if (room := room_in(folder)) is not None and most > room:
             yield Problem(
-                f"{folder}: the jobs write up to {in_units(most)}, but only "
-                f"{in_units(room)} are free; make room, or start on another disk",
+                f"{folder}: the jobs write up to {naturalsize(most)}, but only "
+                f"{naturalsize(room)} are free; make room, or start on another disk",
                 is_certain=least > room,
             )
 

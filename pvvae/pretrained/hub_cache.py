@@ -8,10 +8,11 @@ from contextlib import contextmanager, suppress
 from fnmatch import fnmatch
 from pathlib import Path
 
+from humanize import naturalsize
+
 from arch.offline import hub_follows_offline, is_offline
 from pvvae.config.reading import read_object
 from pvvae.errors import ConfigError
-from pvvae.files import in_units
 from pvvae.run.progress import say
 
 FILES = ("*.json", "*.model", "*.txt", "model*.safetensors")
@@ -136,7 +137,7 @@ def _announce(name: str, size: int) -> None:
     usage = shutil.disk_usage(folder)
     if usage.total and size > usage.free:
         raise ConfigError(
-            f"{name}: needs {in_units(size)} in {folder}, where {in_units(usage.free)} are free; "
-            "set HF_HUB_CACHE to a larger disk that all nodes see"
+            f"{name}: needs {naturalsize(size)} in {folder}, where {naturalsize(usage.free)} "
+            "are free; set HF_HUB_CACHE to a larger disk that all nodes see"
         )
-    say(f"{name}: downloading {in_units(size)} to {folder}; HF_HUB_CACHE sets another folder")
+    say(f"{name}: downloading {naturalsize(size)} to {folder}; HF_HUB_CACHE sets another folder")

@@ -7,6 +7,8 @@ from itertools import chain
 from pathlib import Path
 from typing import TYPE_CHECKING, Annotated
 
+from humanize import naturalsize
+
 from arch.ranges import Count, Range
 from launchers.arguments import GOES_ON, add_command, add_overrides, number
 from launchers.outputs import add_overwrite, claim_folder
@@ -211,7 +213,7 @@ def _bundle(arguments: argparse.Namespace) -> int:
         )
     out = arguments.out or BUNDLE
     write_bundle(arguments.bundle, out, overwrite=arguments.overwrite)
-    print(f"{out}: {out.stat().st_size / 1000:,.0f} kB; read it before you send it")
+    print(f"{out}: {naturalsize(out.stat().st_size)}; read it before you send it")
     arguments.made = ""
     return 0
 

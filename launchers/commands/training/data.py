@@ -4,6 +4,8 @@ import argparse
 from pathlib import Path
 from typing import TYPE_CHECKING
 
+from humanize import naturalsize
+
 from arch.ranges import Count, Pixels, Seed
 from launchers.arguments import GOES_ON, add_command, folder_anywhere, folder_here, number
 from launchers.commands.training import data_inspect, data_prepare, data_synthetic
@@ -242,7 +244,7 @@ def _contents(index: ShardIndex) -> list[str]:
     }
     lines = [
         f"{index.where}: {len(index)} clips of {len(np.unique(index.videos()))} videos "
-        f"and images in {index.num_shards} shards, {size / 1e6:.1f} MB",
+        f"and images in {index.num_shards} shards, {naturalsize(size)}",
         f"  clips (width x height): {', '.join(sorted(sizes))}",
     ]
     for label, name in enumerate(index.classes):

@@ -4,6 +4,8 @@ import argparse
 from pathlib import Path
 from typing import TYPE_CHECKING, Annotated
 
+from humanize import naturalsize
+
 from arch.ranges import Count, Extra, Length, Range, Seed, Share
 from launchers.arguments import GOES_ON, add_command, number, rows_and_columns
 from launchers.outputs import check_data_folder
@@ -234,7 +236,7 @@ def _draw_scenes(arguments: argparse.Namespace) -> int:
         )
     print(
         f"{a.out}: {a.clips} scenes of {a.frames} frames of {width} x {height} pixels, "
-        f"seed {a.seed}, in {len(scenes.parts())} shards, {size / 1e6:.1f} MB, "
+        f"seed {a.seed}, in {len(scenes.parts())} shards, {naturalsize(size)}, "
         f"{len(settings.kinds)} classes"
     )
     return 0

@@ -7,6 +7,8 @@ import time
 from pathlib import Path
 from typing import TYPE_CHECKING
 
+from humanize import naturalsize
+
 from launchers.arguments import add_command
 from launchers.outputs import add_overwrite, claim_folder
 from pvvae.errors import ConfigError
@@ -124,7 +126,7 @@ def _pictures(box: Box, arguments: argparse.Namespace) -> int:
     made_by = f"pvvae demo --pictures of {_named(arguments)}"
     claim_folder(folder, made_by, names=NAMES, overwrite=arguments.overwrite)
     for path in write_pictures(cast_of(box), folder):
-        print(f"{path}: {path.stat().st_size / 1000:.0f} kB", flush=True)
+        print(f"{path}: {naturalsize(path.stat().st_size)}", flush=True)
     arguments.page = folder
     return 0
 

@@ -5,6 +5,8 @@ import re
 from pathlib import Path
 from typing import TYPE_CHECKING
 
+from humanize import naturalsize
+
 from arch.offline import is_offline
 from arch.ranges import Step
 from launchers.arguments import add_command, number
@@ -110,7 +112,7 @@ def _push(arguments: argparse.Namespace) -> int:
         if arguments.dry_run:
             print(card)
             for path in sorted(path for path in folder.rglob("*") if path.is_file()):
-                print(f"{path.relative_to(folder)}: {path.stat().st_size / 1e6:.1f} MB")
+                print(f"{path.relative_to(folder)}: {naturalsize(path.stat().st_size)}")
             again = "pvvae push {run} {repo}" + " --public" * arguments.public
             arguments.made, arguments.then = "nothing was sent", (again,)
             return 0

@@ -6,8 +6,9 @@ from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
 
+from humanize import naturalsize
+
 from pvvae.errors import ConfigError
-from pvvae.files import in_units
 from pvvae.workflows.prepare.headers import Header
 from pvvae.workflows.prepare.settings import PackSettings
 from pvvae.workflows.prepare.sources import Source
@@ -42,8 +43,8 @@ class Forecast:
             return []
         rough = " (it depends on the content)" if self.settings.store == "video" else ""
         free = _free_space(out)
-        room = "" if free is None else f"; {in_units(free)} are free"
-        lines = [f"{out}: will write about {in_units(self.size())}{rough}{room}"]
+        room = "" if free is None else f"; {naturalsize(free)} are free"
+        lines = [f"{out}: will write about {naturalsize(self.size())}{rough}{room}"]
         if small := self._enlarged():
             lines.append(
                 f"{len(small)} of {len(usable)} sources will be enlarged to "
@@ -63,8 +64,8 @@ class Forecast:
         if free is not None and size > margin * free:
             cheaper = f". {words}" if (words := self._cheaper()) else ""
             raise ConfigError(
-                f"{out}: needs about {in_units(size)}, but only {in_units(free)} are free; make "
-                f"room or choose another disk{cheaper}"
+                f"{out}: needs about {naturalsize(size)}, but only {naturalsize(free)} are "
+                f"free; make room or choose another disk{cheaper}"
             )
 
     def _usable(self, units: Sequence[Sequence[Header]] = ()) -> list[Header]:
@@ -92,7 +93,7 @@ class Forecast:
         sizes = {word: replace(self, settings=other).size() for word, other in options.items()}
         own = self.size()
         return ", ".join(
-            f"{word} writes about {in_units(size)}" for word, size in sizes.items() if size < own
+            f"{word} writes about {naturalsize(size)}" for word, size in sizes.items() if size < own
         )
 
 

@@ -7,6 +7,8 @@ from dataclasses import dataclass
 from itertools import pairwise
 from pathlib import Path
 
+from humanize import naturalsize
+
 from pvvae.data.shards.index import RECORDS
 from pvvae.data.shards.samples import Reject, Shard
 from pvvae.data.video.flaws import Flaws, flaw_lines
@@ -127,7 +129,7 @@ class FolderReport:
         sources = "1 source" if self.num_sources == 1 else f"{self.num_sources} videos and images"
         shards = "1 shard" if self.num_shards == 1 else f"{self.num_shards} shards"
         return (
-            f"{self.folder}: {clips} of {sources} in {shards}, {self.num_bytes / 1e6:.1f} MB, "
+            f"{self.folder}: {clips} of {sources} in {shards}, {naturalsize(self.num_bytes)}, "
             + classes
             + (f", {self.num_captioned} with a caption" if self.num_captioned else "")
             + (f" ({self.num_several} with several)" if self.num_several else "")

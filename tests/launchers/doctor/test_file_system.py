@@ -67,7 +67,7 @@ def test_a_clock_ahead_or_behind_is_wrong_by_its_seconds(tmp_path):
 def test_more_than_the_disk_has_is_wrong(tmp_path):
     disk = _found(tmp_path, disk_bytes=2**60)["disk"]
     assert disk.right is False
-    assert disk.found.endswith("wanted 1048576.0 TiB")
+    assert disk.found.endswith("wanted 1.0 EiB")
     assert "loop.keep_last" in disk.advice
 
 

@@ -47,7 +47,7 @@ def test_few_open_files_are_wrong(monkeypatch):
 def test_less_memory_than_a_run_wants_is_wrong():
     (found,) = host.memory(Wanted(host_bytes=2**60))
     assert found.right is False
-    assert found.found.endswith("to be had, wanted 1048576.0 TiB")
+    assert found.found.endswith("to be had, wanted 1.0 EiB")
     (found,) = host.memory(Wanted())
     assert found.right is True
 

@@ -35,12 +35,14 @@ def test_enlarging_is_announced_with_cheaper_options_before_packing(videos, tmp_
     before = capsys.readouterr().err.partition("packing:")[0]
     assert "will write about 2.5 MB" in before  # 4 clips of 17 x 96 x 128 x 3
     assert "2 of 2 sources will be enlarged to 96" in before
-    assert "--short-side 48 writes about 641 kB, --store video" in before
+    assert "--short-side 48 writes about 641.0 kB, --store video" in before
 
 
 def test_a_pack_that_does_not_fit_is_refused_before_it_writes(videos, tmp_path, monkeypatch):
     monkeypatch.setattr(shutil, "disk_usage", lambda _: SimpleNamespace(total=10**9, free=10**5))
-    with pytest.raises(ConfigError, match=r"641 kB, but only 100 kB are free.*--store file writes"):
+    with pytest.raises(
+        ConfigError, match=r"641.0 kB, but only 100.0 kB are free.*--store file writes"
+    ):
         pack(videos, tmp_path / "out", short_side=48)
     assert not (tmp_path / "out").exists()
     assert pack(videos, tmp_path / "out", short_side=48, store="file").folders[0].num_clips == 2
