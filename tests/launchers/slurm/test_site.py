@@ -108,7 +108,7 @@ def test_a_default_partition_without_gpus_lowers_nothing_and_is_named(cluster, m
     assert partitions_to_try(asked, cluster)[0].name == "gpu"
     assert smaller(asked | {"partition": "gpu"}, cluster) == {"gpus-per-node": 4, "nodes": 2}
     monkeypatch.setenv("SBATCH_PARTITION", "gpu")
-    assert misfit(BASE, cluster) is None
+    assert not misfit(BASE, cluster)
 
 
 def test_a_job_is_planned_for_the_gpu_nodes_that_it_may_get(cluster, monkeypatch):

@@ -95,7 +95,7 @@ def test_a_dry_run_shows_the_card_and_sends_nothing(
     assert cli.main(["push", str(vae_run), "someone/toy", "--dry-run"]) == 0
     out = capsys.readouterr().out
     assert "# toy\n" in out
-    assert re.search(r"diffusion_pytorch_model.safetensors: \d+\.\d kB", out)
+    assert re.search(r"diffusion_pytorch_model.safetensors: \d+ Bytes", out)
 
 
 def test_a_repository_without_an_owner_is_one_line(
