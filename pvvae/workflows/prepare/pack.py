@@ -9,7 +9,7 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from pathlib import Path
 
-from pvvae.data.shards.index import RECORDS
+from pvvae.data.shards.index import PACKED_INDEX, RECORDS
 from pvvae.errors import ConfigError
 from pvvae.files import raise_if_unwritable
 from pvvae.workflows.prepare import earlier_packs
@@ -99,8 +99,7 @@ def pack(
         split: which of a data set's numbered splits is used.
         frame_folders: every folder of images is one video.
         only: videos or images, where a folder has both.
-        skip_unreadable: go on without a damaged table of Kinetics, UCF101 or ImageNet. Other
-            annotation files in a folder are always left out with a note if they are damaged.
+        skip_unreadable: go on without the annotation files that cannot be read.
         check: "headers" believes what containers say and decodes only videos whose container does
             not say enough; files are then stored as they are.
         processes: number of worker processes; 0 reads the sources in this process.
@@ -162,6 +161,10 @@ def pack(
     )
     if not skip_unreadable:
         found.check_required_tables()
+    # A folder that was packed in spite of these keeps its split and its classes.
+    is_new = not any((out / side / PACKED_INDEX).exists() for side in ("", "train"))
+    if is_new and not skip_unreadable:
+        found.check_annotations()
     if part is None:
         read = read_headers(found.sources, settings, processes=processes, check=check)
     else:

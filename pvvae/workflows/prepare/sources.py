@@ -264,7 +264,7 @@ class Fault(NamedTuple):
     text: str
     """One line with the file, the place in it and the remedy."""
     severity: Literal["warning", "unreadable", "required"] = "unreadable"
-    """A pipeline or study stops for an unreadable file. For a required one, packing stops too."""
+    """Packing a new folder stops for an unreadable file, and any packing for a required one."""
 
 
 @dataclass(frozen=True)
@@ -303,6 +303,12 @@ class FoundSources:
         """Raise a ConfigError if a table that the data set's layout requires was not read."""
         for fault in self.faults:
             if fault.severity == "required":
+                raise ConfigError(f"{fault.text}; to go on without it, add --skip-unreadable")
+
+    def check_annotations(self) -> None:
+        """Raise a ConfigError if any annotation file was not read, since it may hold the split."""
+        for fault in self.faults:
+            if fault.severity != "warning":
                 raise ConfigError(f"{fault.text}; to go on without it, add --skip-unreadable")
 
     def using(self, paths: Iterable[Path]) -> FoundSources:

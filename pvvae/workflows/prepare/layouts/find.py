@@ -316,4 +316,5 @@ def _by_folders(place: Path, found: FoundSources, faults: list[Fault]) -> FoundS
         if len(parts) == depth + 2:  # in the folder of its side itself: that is no class
             source = replace(source, label=classes.get(source.path.stem))
         sources.append(source)
-    return replace(found, sources=tuple(sources), held_out=frozenset(held_out))
+    tables = tuple(path for path in found.tables if not (classes and path.name == IMAGENET_CLASSES))
+    return replace(found, sources=tuple(sources), held_out=frozenset(held_out), tables=tables)

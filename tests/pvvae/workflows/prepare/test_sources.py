@@ -1,3 +1,4 @@
+import gzip
 import os
 
 import av
@@ -116,3 +117,20 @@ def test_containers_of_cameras_and_the_web_are_packed(tmp_path, make_video, name
     make_video(tmp_path / "videos" / name, codec=codec)
     report = pack(tmp_path / "videos", tmp_path / "out", **SMALL)
     assert (report.folders[0].num_clips, report.rejects) == (2, ())
+
+
+@pytest.mark.parametrize(
+    ("name", "content"),
+    [
+        ("metadata.json", b'[{"file_name": "cats/a.mp4", "split": "val"}, {"file_na'),
+        ("val.csv.gz", gzip.compress(b"path\ncats/a.mp4\n")),
+    ],
+)
+def test_an_unreadable_split_is_not_replaced_by_a_random_one(name, content, dataset, tmp_path):
+    (dataset / name).write_bytes(content)
+    out, options = tmp_path / "out", SMALL | {"held_out_fraction": None}
+    with pytest.raises(ConfigError, match=rf"{name}.*add --skip-unreadable$"):
+        pack(dataset, out, **options)
+    assert not out.exists()
+    pack(dataset, out, **options, skip_unreadable=True)
+    assert all(folder.already_done for folder in pack(dataset, out, **options).folders)
