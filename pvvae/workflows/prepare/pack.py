@@ -31,7 +31,13 @@ from pvvae.workflows.prepare.report import (
 )
 from pvvae.workflows.prepare.settings import PackSettings, Store
 from pvvae.workflows.prepare.sources import Check, FoundSources, Only, Source
-from pvvae.workflows.prepare.splitting import Sides, SplitRequest, choose_sides, leave_out_copies
+from pvvae.workflows.prepare.splitting import (
+    Sides,
+    SplitRequest,
+    check_classes,
+    choose_sides,
+    leave_out_copies,
+)
 from pvvae.workflows.prepare.writing import UnitWork, do_all
 
 BELIEVED = (
@@ -165,6 +171,8 @@ def pack(
     is_new = not any((out / side / PACKED_INDEX).exists() for side in ("", "train"))
     if is_new and not skip_unreadable:
         found.check_annotations()
+    if is_new and (columns or {}).get("label") != "":
+        check_classes(found)
     if part is None:
         read = read_headers(found.sources, settings, processes=processes, check=check)
     else:

@@ -14,8 +14,9 @@ from pvvae.errors import ConfigError
 from pvvae.workflows.prepare.duplicates import KnownLooks, mirrored, moves_alike, overlaps
 from pvvae.workflows.prepare.folder import FolderPacker
 from pvvae.workflows.prepare.headers import Header, same_content
+from pvvae.workflows.prepare.layouts.metadata import NO_CLASS
 from pvvae.workflows.prepare.records import Identity, SourceRecord
-from pvvae.workflows.prepare.sources import FoundSources, Source
+from pvvae.workflows.prepare.sources import LOOSE, FoundSources, Source
 
 # --- Choosing the split
 
@@ -273,6 +274,27 @@ def _by_parts(
         held_out=[source for source in sources if source.name in held],
         notes=notes,
     )
+
+
+def check_classes(found: FoundSources) -> None:
+    """Refuse a few videos without a class among many that have one, since all would lose theirs.
+
+    Raises:
+        ConfigError: naming the first of them.
+    """
+    sources = [source for source in found.sources if source.name not in found.held_out]
+    classes = {source.label for source in sources} - {None}
+    bare = [s for s in sources if classes and s.label is None and s.path.exists()]
+    if not classes and any(note.startswith(LOOSE) for note in found.notes):
+        bare = [source for source in sources if "/" not in source.name]
+        folders = {source.path.parent.name for source in sources if "/" in source.name}
+        classes = {name for name in folders if not NO_CLASS.search(name)}
+    if len(classes) > 1 and 0 < 2 * len(bare) < len(sources):
+        others = f", like {len(bare) - 1} more" if bare[1:] else ""
+        raise ConfigError(
+            f"{bare[0].path}: has no class{others}, though {len(sources) - len(bare)} others have; "
+            "give it one or move it away, or use none with `pvvae data prepare --columns label=`"
+        )
 
 
 def _labelled(train: list[Source], notes: list[str]) -> list[Source]:

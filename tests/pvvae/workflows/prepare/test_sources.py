@@ -37,9 +37,11 @@ def test_what_is_passed_over_is_counted(dataset, tmp_path, image):
         pack(only, tmp_path / "none", **SMALL)
 
 
-def test_a_file_beside_the_classes_says_that_it_ends_them(dataset, tmp_path, make_video):
+def test_a_file_beside_the_classes_does_not_end_them_unasked(dataset, tmp_path, make_video):
     make_video(dataset / "e.mp4", frames=18)
-    report = pack(dataset, tmp_path / "out", **SMALL)
+    with pytest.raises(ConfigError, match=r"e\.mp4: has no class, though 4 others have"):
+        pack(dataset, tmp_path / "out", **SMALL)
+    report = pack(dataset, tmp_path / "out", **SMALL, columns={"label": ""})
     assert report.notes == (
         f"clips have no classes: 1 of 5 files lie in {dataset} itself, not in the folder of a "
         "class",
