@@ -128,12 +128,6 @@ def add(commands: Commands) -> None:
         default=None,
         help="skip scene-cut detection; clips may span cuts",
     )
-    prepare.add_argument(
-        "--keep-copies",
-        dest="drop_copies",
-        action="store_false",
-        help="keep near-duplicates of held-out videos in training",
-    )
     pack = add_command(
         commands,
         "pack",
@@ -144,10 +138,17 @@ def add(commands: Commands) -> None:
     )
     add_packing_options(pack, held_out=0.0)
     pack.set_defaults(files=None, columns=[], split=None, config=None, part=None)
-    pack.set_defaults(larger="--short-side 512", usual={}, drop_copies=False)
+    pack.set_defaults(larger="--short-side 512", usual={})
     pack.add_argument(
         "--drop-cuts", action="store_true", default=None, help="split clips at hard scene cuts"
     )
+    for command in (prepare, pack):
+        command.add_argument(
+            "--keep-copies",
+            dest="drop_copies",
+            action="store_false",
+            help="keep near-duplicates and other parts of held-out videos in training",
+        )
 
 
 def _part(word: str) -> tuple[int, int]:

@@ -98,8 +98,8 @@ def pack(
         source: a folder or a table in any layout that is known, or sources found otherwise.
         held_out_fraction: the share of videos to hold out. None is the data set's own split, or a
             tenth; of a single video, its last tenth.
-        drop_copies: leave out of training what looks like a held-out video or image, unless the
-            data set itself says what is held out.
+        drop_copies: leave out of training what looks like a held-out video or image, or is
+            cut from the same video.
         files: folder with the files that a table lists; the table's own by default.
         columns: names of a table's columns, by field of ``layouts.table.Columns``.
         split: which of a data set's numbered splits is used.
@@ -205,7 +205,7 @@ def pack(
             _read(packers, processes=processes, part=None, on_progress=on_progress)
             _check_clips(packers)
             if drop_copies and sides.held_out and not found.are_episodes:
-                sides.notes.extend(leave_out_copies(*packers, is_given=sides.is_given))
+                sides.notes.extend(leave_out_copies(*packers, leaks=sides.leaks))
             else:
                 packers[0].leave_out({})
             folders = tuple(_finish(packers))

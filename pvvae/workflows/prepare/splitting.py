@@ -6,7 +6,7 @@ after decoding, when its clips are in the tars already, so the training index le
 
 from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence, Set
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from fnmatch import fnmatch
 from typing import NamedTuple
 
@@ -51,6 +51,8 @@ class Sides:
     notes: list[str]
     is_given: bool = False
     """Whether the data set itself says what is held out."""
+    leaks: Mapping[str, str] = field(default_factory=dict)
+    """Where its split divides one video: the held-out source for each training source, by name."""
 
 
 def choose_sides(
@@ -86,14 +88,11 @@ def choose_sides(
     readable = {name for name, header in headers.items() if header.clips}
     usable = {name for name in readable if not 0 < min(headers[name].size) < min_side} or readable
     is_given = wish.fraction is None and not wish.names and bool(found.held_out)
+    leaks: dict[str, str] = {}
     if is_given:
-        shared = {keys[name] for name in found.held_out & usable}
-        if mixed := sorted(name for name in usable - found.held_out if keys[name] in shared):
-            notes.append(
-                f"the data set's own split has {len(mixed)} training clips, such as {mixed[0]}, "
-                "of held-out videos; --held-out-fraction splits by video instead"
-            )
-        # The data set's own word stands, whatever its clips were cut from; copies go along.
+        shared = {keys[name]: name for name in sorted(found.held_out & usable)}
+        leaks = {n: shared[keys[n]] for n in sorted(usable - found.held_out) if keys[n] in shared}
+        # The data set says what is held out, whatever its clips were cut from; copies go along.
         copied = {contents[name] for name in found.held_out}
         keys = {name: "held out" if key in copied else name for name, key in contents.items()}
     groups: dict[str, list[str]] = {}
@@ -162,7 +161,8 @@ def choose_sides(
     notes += [line for line in (_mixture(train, headers), _mixture(held_out, headers)) if line]
     notes += [f"same content: {', '.join(names)}" for names in same_content(sources, contents)]
     train = _labelled(train, notes)
-    return Sides(train=train, held_out=held_out, notes=notes, is_given=is_given)
+    leaks = {name: other for name, other in leaks.items() if name not in held}
+    return Sides(train=train, held_out=held_out, notes=notes, is_given=is_given, leaks=leaks)
 
 
 def _named(sources: Sequence[Source], patterns: Sequence[str]) -> set[str]:
@@ -364,7 +364,9 @@ def find_copies(
     return found
 
 
-def leave_out_copies(train: FolderPacker, held_out: FolderPacker, *, is_given: bool) -> list[str]:
+def leave_out_copies(
+    train: FolderPacker, held_out: FolderPacker, *, leaks: Mapping[str, str]
+) -> list[str]:
     """Keep videos and images that look like held-out ones out of the index of training.
 
     What a folder holds is decided again whenever something is added to one of the two, from all
@@ -373,37 +375,46 @@ def leave_out_copies(train: FolderPacker, held_out: FolderPacker, *, is_given: b
     Args:
         train: the training folder, with all its sources read.
         held_out: the held-out folder, likewise.
-        is_given: whether the data set itself says what is trained on, which is not changed.
+        leaks: see :class:`Sides`; these are left out whatever they look like.
 
     Returns:
         How many there are and what became of them, in lines; none if there is nothing new.
+
+    Raises:
+        ConfigError: if nothing would be left to train on.
     """
     if not (train.is_changed or held_out.is_changed):
         return []
     matches = find_copies(lambda: _with_clips(train), list(_with_clips(held_out)))
     names = {own: held_out.sources[match.held_out].name for own, match in matches.items()}
     copies = {own: names[own] for own, match in matches.items() if match.is_copy}
+    parts = {own: leaks[one.name] for own, one in train.sources.items() if one.name in leaks}
     suspects = [
-        f"{train.sources[own].name} with {names[own]}" for own in names if own not in copies
+        f"{train.sources[own].name} with {names[own]}"
+        for own in names
+        if own not in copies and own not in parts
     ]
-    clips = total = 0
-    for record in _with_clips(train):
-        total += 1
-        clips += len(record.clips) if record.identity in copies else 0
-    stay = is_given or len(copies) > MOST_COPIES * total
-    train.leave_out({} if stay else copies)
-    lines = []
-    if copies and not stay:
-        lines.append(
-            f"left out of training: {clips} clips of {len(copies)} videos and images that look "
-            "like held-out ones; --keep-copies keeps them in"
+    clips = {record.identity: len(record.clips) for record in _with_clips(train)}
+    total, stay = len(clips), len(copies) > MOST_COPIES * len(clips)
+    gone = parts if stay else copies | parts
+    if gone and clips.keys() <= gone.keys():
+        raise ConfigError(
+            f"{train.out}: every training clip is from a held-out video; split by video with "
+            "--held-out-fraction, or keep the data set's own split with --keep-copies"
         )
-    elif copies:
-        why = "as the data set itself says" if is_given else "since so large a part is no copies"
+    train.leave_out(gone)
+    lines = []
+    if gone:
+        lines.append(
+            f"left out of training: {sum(clips.get(own, 0) for own in gone)} clips of {len(gone)} "
+            f"videos and images that {'are cut from or ' * bool(parts)}look like held-out ones; "
+            "--keep-copies keeps them in"
+        )
+    if stay:
         first = train.sources[next(iter(copies))].name
         lines.append(
             f"{len(copies)} of {total} videos and images to train on look like held-out ones, such "
-            f"as {first}; they stay, {why}"
+            f"as {first}; they stay, since so large a part is no copies"
         )
     if suspects:
         lines.append(

@@ -5,6 +5,7 @@ from pathlib import Path
 import numpy as np
 import pytest
 
+from launchers import cli
 from pvvae.data.shards.index import ShardIndex
 from pvvae.data.video.video import write_video
 from pvvae.workflows.prepare import pack as pack_module
@@ -116,12 +117,26 @@ def test_videos_of_one_camera_are_no_copies(tmp_path: Path) -> None:
     )
 
 
-def test_the_split_of_the_data_set_itself_is_not_changed(tmp_path: Path) -> None:
+def test_the_split_of_the_data_set_itself_loses_its_leak_unless_it_is_kept(tmp_path: Path) -> None:
     for name, number, scale in (("train/a", 0, 8), ("train/b", 1, 8), ("test/a", 0, 12)):
         write_scene(tmp_path / f"videos/{name}.mp4", number, scale=scale)
-    report = packed(tmp_path / "videos", tmp_path / "out", held_out_fraction=None)
-    assert trained(tmp_path / "out") == ["train/a.mp4", "train/b.mp4"]
-    assert report.notes[-1] == (
-        "1 of 2 videos and images to train on look like held-out ones, such as train/a.mp4; they "
-        "stay, as the data set itself says"
-    )
+    packed(tmp_path / "videos", tmp_path / "out", held_out_fraction=None)
+    assert trained(tmp_path / "out") == ["train/b.mp4"]
+    packed(tmp_path / "videos", tmp_path / "kept", held_out_fraction=None, drop_copies=False)
+    assert trained(tmp_path / "kept") == ["train/a.mp4", "train/b.mp4"]
+
+
+def test_another_part_of_a_held_out_video_is_not_trained_on(videos: Path, tmp_path: Path) -> None:
+    rows = ["path,url,split", "0.mp4,https://v/x,val", "1.mp4,https://v/x,train"]
+    (videos / "some.csv").write_text("\n".join(rows))
+    with pytest.raises(ValueError, match="every training clip is from a held-out video"):
+        packed(videos / "some.csv", tmp_path / "none", held_out_fraction=None)
+    (videos / "all.csv").write_text("\n".join([*rows, "2.mp4,https://v/y,train"]))
+    packed(videos / "all.csv", tmp_path / "out", held_out_fraction=None)
+    assert trained(tmp_path / "out") == ["2.mp4"]
+
+
+def test_the_command_pack_leaves_copies_out_too(videos: Path, tmp_path: Path) -> None:
+    options = ["--short-side", "32", "--processes", "1", "--held-out", "0.mp4"]
+    assert cli.main(["data", "pack", str(videos), str(tmp_path / "out"), *options]) == 0
+    assert trained(tmp_path / "out") == ["1.mp4", "2.mp4", "3.mp4"]
