@@ -157,6 +157,10 @@ PACKAGED = "packaged"
 """A table's subfolder for the packaged clips that replace a missing data set, at each size."""
 
 
+PAPER_DATA = ("data/kinetics400/validation", "data/ucf101/train", "data/realestate10k/train")
+"""The clips that the shipped tables name. Any other name is the user's, and must exist."""
+
+
 @dataclass
 class Clips:
     """Finds a table's clips, and records where packaged clips replace a missing data set."""
@@ -170,9 +174,18 @@ class Clips:
     """Commands that pack the replacements."""
 
     def find(self, where: str, *, side: int) -> str:
-        """Return ``where`` if it exists, or else plan packaged clips with this shorter side."""
+        """Return ``where`` if it exists, or else plan packaged clips with this shorter side.
+
+        Raises:
+            ConfigError: if it is missing, and is none of the paper's data sets.
+        """
         if self.whole or _is_there(where):
             return where
+        if where not in PAPER_DATA:
+            raise ConfigError(
+                f"{where}: no such folder of clips; correct its name, or make it with "
+                "`pvvae data prepare`"
+            )
         if where not in self.replaced:
             self.replaced.append(where)
         out = str(self.folder / PACKAGED / str(side))

@@ -96,10 +96,10 @@ def test_a_figure_is_a_run_named_after_its_clips(table):
 
 
 def test_packaged_clips_stand_in_for_data_that_are_not_here_and_the_title_says_so(table):
-    path = table(RECONSTRUCTION, clips="kinetics/val")
+    path = table(RECONSTRUCTION, clips="data/kinetics400/validation")
     plan = read_table("reconstruction", path, [], processes=None).plan
-    assert plan.title == "Table 2, on packaged real clips in place of kinetics/val"
-    assert plan.stand_ins == ("kinetics/val",)
+    assert plan.title == "Table 2, on packaged real clips in place of data/kinetics400/validation"
+    assert plan.stand_ins == ("data/kinetics400/validation",)
     assert all_words(plan)[:2] == tuple(
         ("data", "sample-videos", f"out/packaged/{side}", "--short-side", str(side), "--together")
         for side in (32, 64)
@@ -156,3 +156,9 @@ def test_the_dry_run_of_table_2_lists_every_run_where_nothing_is_here(
     assert [made.count(stage) for stage in sorted({*made})] == [16, 8, 8]
     assert sum(line.endswith("; all its runs are listed nevertheless") for line in lines) == 8
     assert {p.name for p in tmp_path.iterdir()} == {"configs"}
+
+
+def test_misspelt_clips_are_refused(table):
+    path = table(RECONSTRUCTION, clips="data/kinetix")
+    with pytest.raises(ConfigError, match="data/kinetix: no such folder of clips"):
+        read_table("reconstruction", path, [], processes=None)
