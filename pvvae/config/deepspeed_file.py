@@ -102,11 +102,17 @@ FIXED = {
     ZERO + "offload_optimizer.ratio": 1,
 }
 """Settings that are accepted only with the value that every run has, or when they are off."""
-CHANGE_RESULTS_WHEN_OFF = ("optimizer.params.adam_w_mode", "optimizer.params.bias_correction")
+CHANGE_RESULTS_WHEN_OFF = (
+    "optimizer.params.adam_w_mode",
+    "optimizer.params.bias_correction",
+    "scheduler.",
+)
 OFF: tuple[Any, ...] = (False, "none", "", [])
 ALSO_OFF = {
     "gradient_accumulation_steps": 1,
     "scheduler.params.last_batch_iteration": -1,
+    "scheduler.params.warmup_min_lr": 0,
+    "scheduler.params.warmup_min_ratio": 0,
     "scheduler.params.warmup_type": "linear",  # as ours is
     "steps_per_print": math.inf,
     "tensor_parallel.autotp_size": 1,
@@ -190,7 +196,9 @@ def deepspeed_keys(source: object, *, has_discriminator: bool) -> dict[str, Any]
     where = f"{DEEPSPEED_KEY}: {source}" if isinstance(source, str) else DEEPSPEED_KEY
     keys: dict[str, Any] = {}
     refused = {"stands twice; remove one of them": list(file.repeated)} if file.repeated else {}
-    settings = _in_effect(dict(_settings(file.settings)), file.settings)
+    settings = dict(_settings(file.settings))
+    keys |= _take_schedule(settings)
+    settings = _in_effect(settings, file.settings)
     for path, value in settings.items():
         try:
             keys |= _translated(ALIASES.get(path, path), value)
@@ -258,6 +266,21 @@ def _plain(value: Any) -> Any:
     return words.get(value.lower(), value) if isinstance(value, str) else value
 
 
+def _take_schedule(settings: dict[str, Any]) -> dict[str, Any]:
+    """Remove a schedule that we have too from ``settings``, and return its keys.
+
+    That is one without a warm-up, since DeepSpeed's are not linear from zero as ours is.
+    """
+    warmup, kind = "scheduler.params.warmup_num_steps", settings.get("scheduler.type")
+    if settings.get(warmup) != 0 or kind not in ("WarmupLR", "WarmupCosineLR"):
+        return {}
+    del settings[warmup], settings["scheduler.type"]
+    if kind == "WarmupLR":
+        return {"optimizer.warmup": 0, "optimizer.schedule": "constant"}
+    final = settings.pop("scheduler.params.cos_min_ratio", 0.0001)  # DeepSpeed's default
+    return {"optimizer.warmup": 0, "optimizer.schedule": "cosine", "optimizer.final_ratio": final}
+
+
 def _in_effect(settings: dict[str, Any], whole: Mapping[str, Any]) -> dict[str, Any]:
     """The settings without those that the file's other settings leave without an effect."""
 
@@ -302,7 +325,7 @@ def _translated(path: str, value: Any) -> dict[str, Any]:
             raise ValueError("needs a package; run `pip install tensorboard`, or write false")
         return {f"engine.deepspeed.{path}": value}
     if path in LEFT_OUT or (
-        value in OFF and path not in CHANGE_RESULTS_WHEN_OFF and not _near(path)
+        value in OFF and not path.startswith(CHANGE_RESULTS_WHEN_OFF) and not _near(path)
     ):
         return {}
     if path in FIXED:

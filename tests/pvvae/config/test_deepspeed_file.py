@@ -244,3 +244,18 @@ def test_the_config_of_accelerate_gives_its_settings_or_names_a_file(capsys):
         "engine.gradient_clipping": 2,
         "engine.precision": "bf16",
     }
+
+
+def test_a_schedule_without_warm_up_is_translated_or_refused():
+    def schedule(kind, **more):
+        params = {"warmup_min_lr": 0, "warmup_num_steps": 0} | more
+        return keys_of({"scheduler": {"type": kind, "params": params}})
+
+    constant = schedule("WarmupLR", warmup_max_lr="auto")
+    assert constant == {"optimizer.warmup": 0, "optimizer.schedule": "constant"}
+    cosine = schedule("WarmupCosineLR", cos_min_ratio=0, total_num_steps="auto")
+    assert cosine == constant | {"optimizer.schedule": "cosine", "optimizer.final_ratio": 0}
+    with pytest.raises(ConfigError, match=r"warmup_num_steps: .*optimizer\.schedule"):
+        schedule("WarmupDecayLR")
+    with pytest.raises(ConfigError, match=r"cos_min_ratio: .*optimizer\.schedule"):
+        schedule("WarmupCosineLR", warmup_num_steps="auto", cos_min_ratio=0)
