@@ -264,6 +264,7 @@ ESCAPES = {
     "_": r"\_",
     "[": "{[}",  # behind the end of a line it would be an argument
     "]": "{]}",
+    "*": "{*}",  # there it would be part of the command
     "^": r"\textasciicircum{}",
     "~": r"\textasciitilde{}",
     "–": "--",
@@ -323,7 +324,8 @@ def latex_table(grid: Grid) -> str:
 
 
 def latex_escaped(text: str) -> str:
-    """Escape LaTeX's special characters."""
+    """Escape LaTeX's special characters. Line breaks become spaces, since two end a paragraph."""
+    text = re.sub(r"[\x00-\x1f\x7f]+", " ", text)
     return "".join(ESCAPES.get(letter, letter) for letter in text)
 
 

@@ -1,6 +1,10 @@
+import shutil
+import subprocess
+from dataclasses import replace
+
 import pytest
 
-from pvvae.workflows.report.tables.formats import latex_escaped, latex_table
+from pvvae.workflows.report.tables.formats import PREAMBLE, latex_escaped, latex_table
 from pvvae.workflows.report.tables.grid import Grid
 
 
@@ -40,7 +44,24 @@ def test_a_table_of_booktabs(grid: Grid) -> None:
         ("{$x^2~}", r"\{\$x\textasciicircum{}2\textasciitilde{}\}"),
         ("a\\b", r"a\textbackslash{}b"),
         ("[1, 2]", "{[}1, 2{]}"),
+        ("* a\n\nb", "{*} a b"),
     ],
 )
 def test_no_letter_of_a_text_is_a_command(text: str, written: str) -> None:
     assert latex_escaped(text) == written
+
+
+@pytest.mark.skipif(not shutil.which("pdflatex"), reason="needs TeX Live")
+def test_a_table_compiles_with_its_texts_whole(grid: Grid, tmp_path) -> None:
+    names = ("* starred", "[1] & ~^#_$%{}\\", "two\n\nparagraphs")
+    lines = [
+        replace(line, entries=(replace(line.entries[0], text=name), *line.entries[1:]))
+        for line, name in zip(grid.lines[:3], reversed(names), strict=True)
+    ]
+    table = latex_table(replace(grid, lines=tuple(lines), title=names[2], remarks=names))
+    head = rf"\documentclass{{article}}{PREAMBLE.removeprefix('% ')}\showoutput"
+    (tmp_path / "a.tex").write_text(f"{head}\n\\begin{{document}}\n{table}\\end{{document}}")
+    command = ["pdflatex", "-halt-on-error", "-no-shell-escape", "-draftmode", "a.tex"]
+    done = subprocess.run(command, cwd=tmp_path, input=b"", capture_output=True, check=False)
+    assert done.returncode == 0, done.stdout[-1000:]
+    assert (tmp_path / "a.log").read_bytes().count(b" *\n") == 2  # in the row and in the remark
