@@ -31,6 +31,19 @@ class Parser(argparse.ArgumentParser):
         where = f"{command}: " if command else ""
         raise ConfigError(f"{where}{message}; see `{self.prog} --help`")
 
+    def parse_known_args(self, args: Any = None, namespace: Any = None) -> Any:
+        """Parse as usual, except that an override ends the values of an option with several."""
+        if args is None or all(action.dest != "overrides" for action in self._actions):
+            return super().parse_known_args(args, namespace)
+        lists = {name for one in self._actions if one.nargs == "+" for name in one.option_strings}
+        words: list[str] = []
+        last: list[str] = []
+        is_listing = False
+        for word in args:
+            is_listing = word in lists or (is_listing and "=" not in word and word[:2] != "--")
+            (last if is_listing else words).append(word)
+        return super().parse_known_args([*words, *last], namespace)
+
 
 def add_command(
     commands: Commands,

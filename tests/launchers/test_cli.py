@@ -127,3 +127,8 @@ def test_a_notebook_does_not_choose_how_pictures_are_drawn() -> None:
     subprocess.run(
         [sys.executable, "-c", program], env=variables, stdout=subprocess.DEVNULL, check=True
     )
+
+
+def test_a_key_after_a_list_of_values_is_an_override():
+    found = cli.parse(["study", "a.yaml", "a=1", "--seeds", "0", "1", "folder=X", "--dry-run"])
+    assert (found.seeds, found.overrides, found.dry_run) == ([0, 1], ["a=1", "folder=X"], True)
