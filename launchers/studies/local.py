@@ -1,5 +1,8 @@
 """Running a study on this machine: each run by its own command, so a kill loses nothing."""
 
+import errno
+import os
+import shutil
 import sys
 import time
 
@@ -9,6 +12,7 @@ from launchers.studies.jobs import StudyGraph
 from launchers.studies.request import StudyRequest
 from launchers.studies.show import TrainingFlops, estimate
 from pvvae.errors import ConfigError
+from pvvae.files import NOTHING
 from pvvae.run.processes import lock_folder
 from pvvae.run.signals import saving_at_signals
 from pvvae.workflows.study.runs.gathering import settle
@@ -92,6 +96,12 @@ class _Runner(Runner[Ended]):
         if ended.status in ENDED or (ended.status and self._request.number):
             _say(f"{task.name}: stopped; run the same command again to continue")
             return ended.status
+        if ended.failed and self._is_disk_full(ended):
+            _say(
+                f"{task.name}: the disk is full, so no other run is started; free some space, and "
+                "run the same command again to continue"
+            )
+            return MISTAKE
         self._asked.journal.add(
             Attempt(
                 address=task.address,
@@ -114,6 +124,13 @@ class _Runner(Runner[Ended]):
         if not ended.failed:
             self._report(ended)
         return 0
+
+    def _is_disk_full(self, ended: Ended) -> bool:
+        """Whether a run failed for lack of space. It may not even have been able to say so."""
+        phrases = ("the disk is full", os.strerror(errno.ENOSPC), os.strerror(errno.EDQUOT))
+        place = next(filter(os.path.isdir, (ended.task.folder, self._asked.folder)))
+        is_said = any(phrase in ended.failed for phrase in phrases)
+        return is_said or shutil.disk_usage(place).free < NOTHING
 
     def _settle_cells(self) -> None:
         """Write the outcomes of the cells whose runs have all ended."""

@@ -384,3 +384,14 @@ def test_a_config_that_changes_while_the_study_runs_ends_it(
         run(asked)
     assert "its config was changed while the study ran: steps: 2 != 3" in str(error.value)
     assert runs.given == []
+
+
+def test_a_full_disk_starts_no_other_run_and_fails_no_row(ask, runs, monkeypatch, capsys):
+    runs.failing[""] = [1]
+    full = shutil.disk_usage(".")._replace(free=0)
+    with monkeypatch.context() as patch:
+        patch.setattr(shutil, "disk_usage", lambda _: full)
+        assert run(ask()) == 2
+    assert "the disk is full, so no other run is started" in capsys.readouterr().err
+    assert len(runs.given) == 1 and not outcomes(ask())
+    assert run(ask()) == 0
