@@ -5,7 +5,7 @@ from pathlib import Path
 from typing import Any
 
 from pvvae.config.reading import read_object
-from pvvae.metrics.results import FILE
+from pvvae.metrics.results import FILE, counted_label
 from pvvae.metrics.score_catalog import PLUGIN_PREFIX, SCORES, ScoreEntry, formatted
 from pvvae.metrics.still_samples import stillness
 from pvvae.run.folder import is_in_overfitting_test, read_metrics
@@ -107,8 +107,8 @@ def _result(lines: Sequence[Line], folder: Path) -> tuple[str, Path]:
             return f"reconstructed {_count(last['clips'], 'clip')}", folder / "clips"
         case "generation" if not memorises and (folder / FILE).is_file():
             still = stillness(read_object(folder / FILE)).removesuffix(".")
-            return ". ".join(filter(None, (_evaluation(last), still))), folder / FILE
-    return "" if memorises else _evaluation(last), folder / FILE
+            return ". ".join(filter(None, (_evaluation(last, folder), still))), folder / FILE
+    return "" if memorises else _evaluation(last, folder), folder / FILE
 
 
 def _training(lines: Sequence[Line]) -> str:
@@ -122,14 +122,16 @@ def _training(lines: Sequence[Line]) -> str:
     return f"{steps}; held-out flow loss is {last['flow']:.3g}, from {first['flow']:.3g} at step 0"
 
 
-def _evaluation(line: Line) -> str:
+def _evaluation(line: Line, folder: Path) -> str:
+    results = read_object(folder / FILE) if (folder / FILE).is_file() else {}
     values = {**line, **{f"times.{name}": value for name, value in line["times"].items()}}
     parts = []
     for name in HEADLINES.get(line["kind"], ()):
         if (value := values.get(name)) is not None:
             score = _SCORES[name]
             number = formatted(value * score.scale, score.form)
-            parts.append(f"{score.label} {number} {score.unit}".rstrip())
+            label = counted_label(name, score.label, results)
+            parts.append(f"{label} {number} {score.unit}".rstrip())
     own = (name for name in line if name.startswith(PLUGIN_PREFIX))
     parts += [f"{name} {line[name]:.4g}" for name in own if isinstance(line[name], float)]
     return ", ".join(parts)

@@ -141,3 +141,18 @@ PREDICTION_PROTOCOL: Mapping[str, str] = {
     "pixels": "RGB of 8 bits, as [0, 1]",
 }
 """How withheld frames are measured (Figure 6)."""
+
+
+FVD_FEATURES = 400
+"""The features that an FVD compares. With fewer clips, its value depends mostly on their number."""
+
+
+def counted_label(name: str, label: str, results: Mapping[str, Any]) -> str:
+    """A score's label, with the number of clips if it is an FVD of few, as in "rFVD of 2 clips".
+
+    ``results`` is the content of the results.json that has the score.
+    """
+    facts = results.get("protocol", {}).get("fvd") or {}
+    fewest = min(facts.get(key) or FVD_FEATURES for key in ("num_real", "num_generated"))
+    is_few = name in ("fvd", "rfvd", "tfvd") and fewest < FVD_FEATURES
+    return f"{label} of {fewest} clips" if is_few else label

@@ -7,6 +7,7 @@ from pathlib import Path
 
 from pvvae import config as codec
 from pvvae.denoiser.generator import Generator
+from pvvae.metrics.results import counted_label
 from pvvae.metrics.score_catalog import HELD_OUT, SCORES
 from pvvae.pretrained.vae_folder import AutoencoderConfig
 from pvvae.run.folder import runs_below
@@ -161,6 +162,7 @@ def _evaluated(record: RunRecord) -> str:
             sure = "" if interval is None else " [{:.4g}, {:.4g}]".format(*interval)
             entry = SCORES.get(name)
             label = entry.study_label if entry else markdown_escaped(name)
+            label = counted_label(name, label, record.results)
             unit = f" {entry.unscaled_unit}" if entry and entry.unscaled_unit else ""
             rows.append(f"| {label} | {found['value']:.4g}{sure}{unit} |")
     clips = code(str(record.config.get("clips")))

@@ -98,3 +98,11 @@ def test_only_the_tests_own_picked_clips_make_a_run_part_of_it(folder, is_test, 
     write_text(tmp_path / folder / ORIGINS, "{}")
     write_text(tmp_path / folder / "config.yaml", "stage: pick_clips")
     assert is_in_overfitting_test(tmp_path / "predictive") is is_test
+
+
+@pytest.mark.parametrize(("clips", "label"), [(2, "rFVD of 2 clips"), (400, "rFVD")])
+def test_an_fvd_of_few_clips_has_their_number_in_its_name(clips, label, tmp_path):
+    protocol = {"fvd": {"num_real": clips, "num_generated": clips}}
+    write_text(tmp_path / "results.json", json.dumps({"protocol": protocol}))
+    line = said(tmp_path, [{"kind": "reconstruction", "psnr": 20.0, "rfvd": 22738.89}])
+    assert f"PSNR 20.00 dB, {label} 22,738.89. See" in line
