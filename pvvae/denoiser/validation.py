@@ -34,7 +34,7 @@ from pvvae.metrics.intervals import jackknife_interval
 from pvvae.metrics.motion import flow_errors, future_flow, motion_features
 from pvvae.metrics.plugin_scorer import REAL, PluginScorer
 from pvvae.metrics.plugins.interface import Metrics, check_metrics
-from pvvae.metrics.tracks import TrueTracks, track_errors, true_tracks
+from pvvae.metrics.tracks import TrueTracks, track_errors, track_features, true_tracks
 from pvvae.pretrained.text_encoder import TextEncoder
 from pvvae.pretrained.vae_source import open_vae
 from pvvae.run.progress import say
@@ -122,6 +122,8 @@ class SampleFVDConfig:
     """Whether to measure FVD. The clips of ``toy:balls`` get their exact scores in any case."""
     motion: bool = field(default=False, metadata={"omit_default": True})
     """Whether to measure ``motion_distance``, a Fréchet distance of optical flow."""
+    tracks: bool = field(default=False, metadata={"omit_default": True})
+    """Whether to measure ``track_distance``, a Fréchet distance of the paths of a few points."""
     metrics: Metrics | None = field(default=None, metadata={"omit_default": True})
     """Metric plugins that score these samples, as in ``{KEY: {name: ...}}``."""
 
@@ -160,6 +162,8 @@ class _Measured:
     """The exact scores of each bouncing-ball clip."""
     plugins: list[dict[str, Tensor]] = field(default_factory=list)
     """The rows of metric plugins."""
+    tracks: list[Tensor] = field(default_factory=list)
+    """Features of tracked points (1, 4)."""
 
     @classmethod
     def joined(cls, parts: Sequence[_Measured]) -> _Measured:
@@ -169,6 +173,7 @@ class _Measured:
             [one for part in parts for one in part.motion],
             [one for part in parts for one in part.balls],
             [one for part in parts for one in part.plugins],
+            [one for part in parts for one in part.tracks],
         )
 
     def exact(self, prefix: str = "") -> dict[str, float]:
@@ -178,7 +183,11 @@ class _Measured:
 
     def distances(self, real: _Measured) -> dict[str, float]:
         """The Fréchet distances from the ``real`` clips."""
-        pairs = {"fvd": (real.i3d, self.i3d), "motion_distance": (real.motion, self.motion)}
+        pairs = {
+            "fvd": (real.i3d, self.i3d),
+            "motion_distance": (real.motion, self.motion),
+            "track_distance": (real.tracks, self.tracks),
+        }
         return {
             name: frechet_distance(torch.cat(known), torch.cat(own))
             for name, (known, own) in pairs.items()
@@ -277,8 +286,9 @@ class SampleFVD:
         """Generate samples, and return their ``fvd`` and ``fvd_floor``; a collective call.
 
         With ``target`` also ``fvd_low`` and ``fvd_high``, and with ``known`` ``motion_explained``
-        and ``displacement_explained``. ``motion`` adds ``motion_distance`` and its floor. Bouncing
-        balls get their exact scores, beside ``real_...`` and ``reconstruction_...``.
+        and ``displacement_explained``. ``motion`` adds ``motion_distance`` and ``tracks`` adds
+        ``track_distance``, each with its floor. Bouncing balls get their exact scores, beside
+        ``real_...`` and ``reconstruction_...``.
 
         Args:
             denoiser: returns the velocity.
@@ -447,6 +457,7 @@ class SampleFVD:
             list(map(motion_features, each)) if self._config.motion else [],
             list(map(ball_scores, clips)) if self._shows_balls else [],
             rows,
+            list(map(track_features, each)) if self._config.tracks else [],
         )
 
     def _indices(self, block: int) -> range:

@@ -198,6 +198,9 @@ SCORES: Mapping[str, ScoreEntry] = {
     "rfvd": replace(_FVD, label="rFVD", parts=("fvd", "rfvd")),
     "tfvd": replace(_FVD, label="tFVD", parts=("fvd", "tfvd")),
     "motion_distance": replace(_FVD, label="Motion distance", parts=("motion_distance",)),
+    "track_distance": ScoreEntry(
+        label="Track distance", better="lower", form=".3f", parts=("track_distance",)
+    ),
     "predicted_mse": _ERROR,
     "repeated_mse": replace(_ERROR, label="MSE of the last frame seen, repeated", better=None),
     "moving_predicted_mse": _MOVING,

@@ -149,3 +149,30 @@ def track_errors(made: Frames, truth: Sequence[TrueTracks]) -> Tensor:
     """:meth:`TrueTracks.errors` (B, 2) of predictions (B, T, H, W, 3)."""
     rows = [one.errors(clip) for one, clip in zip(truth, made, strict=True)]
     return torch.tensor(rows, dtype=torch.float64)
+
+
+# --- Features of tracks, for a distance between sets of clips
+
+SMALLEST = (0.05, 0.05, 0.05, 0.01)
+"""What is added to each feature before its logarithm, so that smaller values are all alike."""
+FEATURES_PROTOCOL = (
+    f"up to {POINTS} changing corners at {SIDE}x{SIDE}, followed by normalised correlation; "
+    "logarithms of their speed, acceleration, net speed and change of shape"
+)
+
+
+def track_features(clip: Tensor) -> Tensor:
+    """How the points of a uint8 clip (1, T, H, W, 3) of at least three frames move, as (1, 4).
+
+    The features are the logarithms of means over the points: the length of a step, that of the
+    change between steps, the net displacement per frame, and 1 minus the correlation with the first
+    frame. They ignore the direction of the motion, and what the objects look like.
+    """
+    frames, features = _grey(clip[0].contiguous().numpy()), np.zeros(len(SMALLEST))
+    if points := _changing_corners(frames):
+        moved, matches = _follow(frames, points)
+        steps = np.diff(moved, axis=1, prepend=0.0)
+        vectors = (steps, np.diff(steps, axis=1), steps.mean(axis=1))
+        lengths = [np.linalg.norm(one, axis=-1).mean() for one in vectors]
+        features = np.array([*lengths, max(1 - matches.mean(), 0.0)])
+    return torch.from_numpy(np.log(features + SMALLEST)).float()[None]

@@ -87,8 +87,8 @@ class Config(MovingCameraConfig):
     """Side length in pixels to which frames are resized for I3D. Only 224 is comparable with
     published FVDs; less is faster."""
     judges: tuple[str, ...] = ("motion",)
-    """Feature extractors for additional Fréchet distances: ``motion`` for optical flow, or the hub
-    name or folder of a vision Transformer."""
+    """Feature extractors for additional Fréchet distances: ``motion`` for optical flow, ``tracks``
+    for the paths of a few points, or the hub name or folder of a vision Transformer."""
     real_features: str | None = None
     """Folder that caches the features of the real clips and of the frozen-frame baseline, and can
     be shared between runs."""

@@ -20,6 +20,7 @@ WORDS = (
     *("videos=toy:balls", "size=mini", "prepare.clips=16", "prepare.held_out=4", "steps=2"),
     *("num=4", "early.num=4", "early.motion=true", "held_out.clips=2", "artefact_clips=0"),
     *("sampler.steps=2", "early.sampler.steps=2", "latte.batch=4", "optimizer.warmup=0"),
+    "early.tracks=true",
 )
 
 
@@ -45,6 +46,7 @@ def test_every_validation_and_the_evaluation_score_samples_beside_real_clips(run
     evaluated = metrics_of(runs / "evaluate_generation")
     assert [line["step"] for line in lines] == [0, 2]
     assert "fvd" not in lines[0] and lines[0]["motion_distance"] > 0
+    assert lines[0]["track_distance"] > 1 and lines[0]["track_distance_floor"] > 1
     for found in (*lines, evaluated):
         assert {kind + n for kind in ("", "reconstruction_") for n in BALL_SCORES} <= found.keys()
         assert found["real_path_error"] < 0.25 < 8 <= found["path_error"]

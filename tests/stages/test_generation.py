@@ -48,12 +48,12 @@ def test_hidden_files_beside_the_samples_are_none(samples):
 
 
 def test_each_judge_has_a_metric_of_its_own_that_is_zero_for_equal_sets(samples, tmp_path):
-    judges = f"judges=[motion, {write_small_dino(tmp_path / 'Tiny-Dino.v2')}]"
+    judges = f"judges=[motion, tracks, {write_small_dino(tmp_path / 'Tiny-Dino.v2')}]"
     apart = evaluate(samples, judges)
     shutil.rmtree(tmp_path / "run")
     shutil.copytree(tmp_path / "real", samples / "clips", dirs_exist_ok=True)
     same = evaluate(samples, judges)
-    for name in ("motion_distance", "fd_tiny_dino_v2"):
+    for name in ("motion_distance", "track_distance", "fd_tiny_dino_v2"):
         assert abs(same["metrics"][name]["value"]) < 1e-6 * apart["metrics"][name]["value"]
         assert name in same["protocol"]
 

@@ -1,6 +1,6 @@
 """Scores of samples in addition to FVD: other Fréchet distances, and steadiness and speed.
 
-A judge is a feature extractor for a Fréchet distance: optical flow, or a model from the hub.
+A judge is a feature extractor for a Fréchet distance: optical flow, tracks, or a model of the hub.
 """
 
 import re
@@ -16,6 +16,7 @@ from torch import Tensor
 
 from pvvae.data.video.pixels import to_pixels
 from pvvae.errors import ConfigError, quoted, said_of
+from pvvae.metrics import tracks
 from pvvae.metrics.fvd import FeatureCache, frechet_distance
 from pvvae.metrics.intervals import jackknife_interval, mean_interval
 from pvvae.metrics.motion import (
@@ -31,7 +32,7 @@ from pvvae.vae.plugins import FrozenFeatures
 
 # --- Fréchet distances
 
-MOTION = "motion"
+MOTION, TRACKS = "motion", "tracks"
 FRAME_STRIDE = 4
 """An image model sees every fourth frame."""
 
@@ -45,9 +46,9 @@ class Judge:
 
 
 def metric_name(judge: str) -> str:
-    """``motion_distance``, or ``fd_`` and the last part of a model's name."""
-    if judge == MOTION:
-        return "motion_distance"
+    """``motion_distance``, ``track_distance``, or ``fd_`` and the last part of a model's name."""
+    if judge in (MOTION, TRACKS):
+        return "motion_distance" if judge == MOTION else "track_distance"
     return "fd_" + re.sub(r"\W+", "_", PurePosixPath(judge).name).lower()
 
 
@@ -123,6 +124,8 @@ def _key(metric: str, real: bool) -> str:
 def _open(name: str, device: torch.device) -> Judge:
     if name == MOTION:
         return Judge(motion_features, FEATURES_PROTOCOL)
+    if name == TRACKS:
+        return Judge(tracks.track_features, tracks.FEATURES_PROTOCOL)
     with said_of("judges"):
         model = FrozenFeatures(name, video=True)
     seen = "all frames" if model.tubelet else f"every {FRAME_STRIDE}th frame"

@@ -93,8 +93,8 @@ class EvaluationConfig(DrawingConfig):
     """Side length in pixels to which frames are resized for I3D; null is 224, as in published FVDs.
     Less is faster."""
     judges: tuple[str, ...] | None = None
-    """Feature extractors for additional Fréchet distances: ``motion`` for optical flow, or the hub
-    name or folder of a vision Transformer."""
+    """Feature extractors for additional Fréchet distances: ``motion`` for optical flow, ``tracks``
+    for the paths of a few points, or the hub name or folder of a vision Transformer."""
     metrics: Metrics | None = field(default=None, metadata={"omit_default": True})
     """Metric plugins that score the clips and their controls, as in ``{KEY: {name: ...}}``."""
 

@@ -3,9 +3,11 @@
 import cv2
 import numpy as np
 import pytest
+import torch
 
+from pvvae.metrics.fvd import frechet_distance
 from pvvae.metrics.motion import motion_explained
-from pvvae.metrics.tracks import track_errors, true_tracks
+from pvvae.metrics.tracks import track_errors, track_features, true_tracks
 
 SEEN, CLIPS = 5, 8
 AFTER = (np.arange(17) - SEEN + 1).clip(0)
@@ -101,3 +103,30 @@ def test_still_noisy_empty_and_short_clips_have_no_score():
     for real in (still, sky, np.zeros_like(sky), sky[:, :, :1, :1]):
         assert score(real, real) is None
     assert true_tracks(still[:, : SEEN + 7], seen=SEEN) == []
+
+
+def test_the_track_distance_sees_broken_motion_and_ignores_faint_noise():
+    rng = np.random.default_rng(0)
+
+    def some_paths():
+        speed, turn = rng.random((2, 24, 1))
+        return (0.4 + 0.8 * speed) * np.exp(2j * np.pi * turn) * (np.arange(17) - 8)
+
+    def features(clips):
+        return torch.cat([track_features(torch.tensor(clip[None])) for clip in clips])
+
+    real, other = features(flying(some_paths(), side=32, radius=3)), some_paths()
+    alike = flying(other, side=32, radius=3, seed=1)
+    noisy = in_bytes(alike[..., 0] + rng.normal(0, 1.5, alike.shape[:-1]))
+    jitter = rng.normal(0, 0.3, (*other.shape, 2)) @ (1, 1j)
+    broken = {
+        "frozen": alike[:, [0] * 17],
+        "shuffled": alike[:, rng.permutation(17)],
+        "slow": flying(other / 3, side=32, radius=3),
+        "jittering": flying(other + jitter, side=32, radius=3),
+        "lost": np.concatenate([alike[:, :9], np.full_like(alike[:, 9:], 110)], axis=1),
+        "empty": np.zeros_like(alike),
+    }
+    assert max(frechet_distance(real, features(one)) for one in (alike, noisy)) < 0.3
+    for name, clips in broken.items():
+        assert frechet_distance(real, features(clips)) > 1, name

@@ -41,7 +41,8 @@ CONTROLLED = {
     ),
     GENERATION: (
         *BALL_SCORES,
-        *("fvd", "held_out_fvd", "motion_distance", "steadiness", "speed", "movement"),
+        *("fvd", "held_out_fvd", "motion_distance", "track_distance"),
+        *("steadiness", "speed", "movement"),
     ),
     CONTINUATION: ("displacement_explained", "motion_explained", "fvd"),
 }
@@ -107,7 +108,7 @@ def _verb(name: str, score: Score, found: Found, control: Found) -> str:
     if score.text(found) == score.text(control):
         return TIES
     counts = at(score.source, "counts")(found) or {}
-    is_frechet = name.endswith(("fvd", "motion_distance"))
+    is_frechet = name.endswith(("fvd", "motion_distance", "track_distance"))
     margin = MARGINS.get(name, (0.6 if is_frechet else 0.1) * max(ours, theirs))
     if abs(ours - theirs) < margin / (counts.get("clips") or counts.get("samples") or 1) ** 0.5:
         return UNCLEAR

@@ -212,6 +212,13 @@ PANELS = (
         floor="motion_distance_floor",
         costly=True,
     ),
+    Panel(
+        title="Track distance of samples; dashed: reconstructions",
+        name="track_distance",
+        log=True,
+        floor="track_distance_floor",
+        costly=True,
+    ),
 )
 
 

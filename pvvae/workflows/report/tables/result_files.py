@@ -261,6 +261,7 @@ SCORES = (
     replace(measured(GENERATION, "held_out_fvd"), beside=_held_out_clips),
     replace(measured(GENERATION, "kvd"), beside=counts_of(GENERATION)),
     measured(GENERATION, "motion_distance"),
+    measured(GENERATION, "track_distance"),
     *(measured(GENERATION, name) for name in INCEPTION_SCORES),
     replace(_computed("compression", compression), beside=latent_of),
     measured(RECONSTRUCTION, "parameters"),
