@@ -1,7 +1,8 @@
 # The paper's claim on your videos: does a denoiser learn the latents of a predictive VAE better? Nothing is fitted or built in.
 # Run: pvvae study configs/studies/prediction.yaml videos=DIR size=small
 # backbone=vit takes the Transformer. camera_motion=1 adds pans and zooms, which videos from a fixed camera need.
-# size=mini and videos=toy:balls each select another experiment, whose file takes the place of this one.
+# size=mini and videos=toy:balls each select another experiment, whose file takes the place of this one. At size=mini, footage is used
+# as it is, and camera_motion=1 selects an experiment on synthetic camera motion instead.
 title: "Does prediction make latents easier to learn?"
 folder: runs/studies/prediction
 note: >-
@@ -74,4 +75,5 @@ added:                           # a study that began without these keeps its ru
     motion_distance: {stage: continued, value: motion_distance, optional: true}
     early_motion_distance: {stage: latte, of: held_out, value: motion_distance, label: motion distance in training, optional: true}
 with_size: {mini: configs/studies/prediction/mini.yaml}
+with_footage: {mini: configs/studies/prediction/footage.yaml}
 with_balls: configs/studies/prediction/balls.yaml

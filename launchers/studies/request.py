@@ -285,9 +285,41 @@ def read(
     Raises:
         ConfigError: for anything wrong with the file or with the configs that it names.
     """
-    asked = _with_or_without_added(path, overrides, seeds=seeds, only=only)
+
+    def begun_without_footage() -> StudyRequest | None:
+        with suppress(ConfigError):
+            words = [*overrides, begun.WITHOUT_FOOTAGE]
+            then = _as_begun(path, words, seeds=seeds, only=only)
+            if begun.is_before_footage(_stamped(then.folder)):
+                note = begun.note(then.folder, overrides, words)
+                return replace(then, overrides=tuple(overrides), notes=(note, *then.notes))
+        return None
+
+    try:
+        asked = _as_begun(path, overrides, seeds=seeds, only=only)
+    except ConfigError:  # the user's keys may name stages or rows that only the former design has
+        if (former := begun_without_footage()) is None:
+            raise
+        return former
+    former = begun_without_footage() if asked.stated and asked.stated.merged.has_footage else None
+    return former if former and former.whole.tasks.keys() != asked.whole.tasks.keys() else asked
+
+
+def _stamped(folder: Path) -> list[Path]:
+    """The files that say which releases have worked on a study."""
     patterns = f"{OUTCOMES}/[!.]*.json", f"{RUNS}/*/*/{PROVENANCE}"
-    releases = begun.former_releases(file for one in patterns for file in asked.folder.glob(one))
+    return [file for one in patterns for file in folder.glob(one)]
+
+
+def _as_begun(
+    path: Path,
+    overrides: Sequence[str],
+    *,
+    seeds: Sequence[int] | None,
+    only: str | Sequence[str] | None,
+) -> StudyRequest:
+    asked = _with_or_without_added(path, overrides, seeds=seeds, only=only)
+    releases = begun.former_releases(_stamped(asked.folder))
     if not releases:
         return asked
     runs = _begun_runs(asked.folder)

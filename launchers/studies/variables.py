@@ -10,7 +10,7 @@ from pathlib import Path
 from typing import Any
 
 from launchers.recipe import Recipe, Stage, apply_recipe, balls, is_variable
-from launchers.recipe.clip_keys import buckets, with_frames
+from launchers.recipe.clip_keys import CAMERA_MOTION, buckets, with_frames
 from launchers.recipe.keys import keys_for
 from launchers.recipe.latent import LATENT, latent_label
 from launchers.recipe.prepared import origin_of
@@ -192,7 +192,9 @@ def read_with_variables(path: Path, words: Sequence[str]) -> tuple[Study, Stated
     asked = _kind_of(str(given.get("size", "full")), path)
     on_balls = "videos" in given and balls.names_balls(str(given["videos"]))
     adapted = len(own) < len(words) or ("videos" in given and _inherits_section(path))
-    conditions = Conditions(adapted=adapted, size=asked, on_balls=on_balls)
+    own_values = {**declared, **(nested if isinstance(nested, Mapping) else {}), **keys}
+    moves = bool(own_values.get(CAMERA_MOTION))
+    conditions = Conditions(adapted=adapted, size=asked, on_balls=on_balls, moves_camera=moves)
     merged = merge_study(path, own, conditions)
     placeholders: dict[str, Any] = {}
     notes: list[str] = []

@@ -17,6 +17,13 @@ from pvvae.stored.steps import PROVENANCE, Release, release_of
 
 SECTIONS = ("with_size.", "with_balls.", "with_variables.", "optional.")
 """The parts of a study that could not be changed from the command line before 0.8.0."""
+WITHOUT_FOOTAGE = "with_footage=null"
+"""The override that gives a study the design which it had before 0.10.0."""
+
+
+def is_before_footage(files: Iterable[Path]) -> bool:
+    """Whether a release whose studies had no ``with_footage`` wrote any of these files."""
+    return any(release and release < (0, 10) for release in map(release_of, files))
 
 
 def former_releases(files: Iterable[Path]) -> list[Release]:

@@ -10,9 +10,11 @@ import yaml
 from launchers import cli
 from launchers.studies.request import read
 from pvvae import config as codec
+from pvvae.config.overrides import dotted
 from pvvae.errors import ConfigError
+from pvvae.files import write_json
 from pvvae.workflows.study.analysis import analyse, weak_row_warnings
-from pvvae.workflows.study.outcomes import Outcome, write_outcome
+from pvvae.workflows.study.outcomes import Outcome, read_outcomes, write_outcome
 from pvvae.workflows.study.runs.gathering import stored_cells
 from tests.launchers.studies.in_process import run_in_this_process
 from tests.launchers.studies.shipped import cells
@@ -53,8 +55,66 @@ def test_rows_differ_in_the_objective_or_the_recoding_and_nothing_is_built_in(si
     assert paper["latte"].plain["denoiser"]["name"] == "latte"
 
 
-def test_at_mini_it_follows_the_papers_protocol_with_a_vae_for_each_seed():
-    asked = ask("size=mini")
+def test_at_mini_footage_is_used_as_it_is_and_the_rows_are_those_of_table_4():
+    asked = ask("size=mini", "backbone=vit")
+    assert asked.study.folder == "runs/studies/prediction/footage/vit_mini"
+    assert asked.study.answer.steps and asked.seeds == (1, 2, 3, 4, 5)
+    assert asked.whole.tasks.keys() == ask("size=mini", "camera_motion=0").whole.tasks.keys()
+    rows = {cell.arm["latents"]: cell.runs for cell in asked.expansion.cells if cell.seed == 1}
+    paper = rows["Paper's objective"]
+
+    def changed(runs):
+        lines = (codec.differences(runs[stage].plain, paper[stage].plain) for stage in paper)
+        return {line.partition(":")[0].rpartition(".")[2] for some in lines for line in some}
+
+    assert {name: changed(runs) for name, runs in rows.items()} == {
+        "Reconstruction only": {"max_drop_ratio", "weight_diff"},
+        "Differences only": {"max_drop_ratio"},
+        "Paper's objective": set(),
+        "Recoded control": {"max_drop_ratio", "weight_diff", "recoding"},
+    }
+    assert len({cell.runs["vae"].address for cell in asked.expansion.cells}) == 3 * 5
+    values = [item for task in paper.values() for item in dotted(task.plain).items()]
+    assert not any(value for key, value in values if key.endswith("camera_motion"))
+    assert {value for key, value in values if key.endswith("min_scale")} == {1.0}
+
+
+@pytest.mark.parametrize(
+    ("keys", "words", "folder"),
+    [
+        ({}, ["camera_motion=0.5"], "prediction/vit_mini"),
+        ({}, ["variables.camera_motion=1"], "prediction/vit_mini"),
+        ({"variables": {"camera_motion": 1}}, [], "prediction/vit_mini"),
+        ({"variables": {"camera_motion": 1}}, ["camera_motion=0"], "footage/vit_mini"),
+        ({"with_size": {"mini": None}}, [], "prediction/cnn_mini"),
+        ({"seeds": [9]}, ["backbone=cnn"], "footage/cnn_mini"),
+    ],
+)
+def test_camera_motion_and_the_users_own_sections_choose_the_experiment(keys, words, folder):
+    Path("own.yaml").write_text(yaml.safe_dump({"extends": str(STUDY), **keys}))
+    asked = read(Path("own.yaml"), ["size=mini", *words], seeds=[1], only=None)
+    assert asked.study.folder.endswith(folder)
+
+
+@pytest.mark.parametrize(
+    "words", [(), ("camera_motion=0",), ("stages.generated.set.judges=[]",)], ids=str
+)
+def test_a_study_at_mini_that_an_earlier_release_began_keeps_its_runs(words):
+    def mini(*more):
+        return read(STUDY, ["size=mini", *words, *more], seeds=[1], only=None)
+
+    then = mini("with_footage=null")
+    stamp = then.whole.cells[0].runs["vae"].folder / "provenance.json"
+    write_json(stamp, {"pvvae_version": "0.9.0"})
+    now = mini()
+    assert (now.folder, now.whole.tasks.keys()) == (then.folder, then.whole.tasks.keys())
+    assert "goes on as an earlier release began it" in now.notes[0]
+    write_json(stamp, {"pvvae_version": "0.10.0"})
+    assert "footage" in ask("size=mini").study.folder
+
+
+def test_with_camera_motion_it_follows_the_papers_protocol_with_a_vae_for_each_seed():
+    asked = ask("size=mini", "camera_motion=1")
     assert asked.study.folder == "runs/studies/prediction/vit_mini"
     plain, paper, control, dropped = (cell.runs for cell in cells(asked).values())
 
@@ -78,7 +138,7 @@ def test_at_mini_it_follows_the_papers_protocol_with_a_vae_for_each_seed():
 
 @pytest.mark.parametrize(("size", "last"), [("mini", "generated"), ("small", "continued")])
 def test_on_real_videos_latte_is_scored_while_it_learns_and_by_its_motion(size, last):
-    asked = ask(f"size={size}")
+    asked = ask(f"size={size}", "camera_motion=1")
     runs = cells(asked)["Paper's objective"].runs
     early = runs["latte"].plain["early"]
     assert early["num"] >= 128 and early["motion"]
@@ -88,7 +148,7 @@ def test_on_real_videos_latte_is_scored_while_it_learns_and_by_its_motion(size, 
 
 def test_a_study_that_began_without_the_added_measurements_keeps_its_runs():
     def latte(*words):
-        asked = read(STUDY, ["size=mini", *words], seeds=[0], only=None)
+        asked = read(STUDY, ["size=mini", "camera_motion=1", *words], seeds=[0], only=None)
         return cells(asked)["Paper's objective"].runs["latte"].folder, " ".join(asked.notes)
 
     before, now = latte("added=null")[0], latte()[0]
@@ -155,8 +215,9 @@ def test_a_factor_may_name_the_videos_and_the_variables():
     assert (latents.plain["held_out"], latents.plain["camera_motion"]) == ("clips/held_out", 0.5)
 
 
-def test_only_a_row_that_should_predict_is_warned_of_for_predicting_no_motion():
-    study = ask("size=mini").study
+@pytest.mark.parametrize("camera", [0, 1])
+def test_only_a_row_that_should_predict_is_warned_of_for_predicting_no_motion(camera):
+    study = ask("size=mini", f"camera_motion={camera}").study
     found = [Outcome(arm=arm, seed=0, values={"prediction": 0.0}) for arm in study.arms]
     (warning,) = weak_row_warnings(analyse(study, found))
     assert "the VAE of “Paper's objective” hardly predicts motion" in warning
@@ -290,7 +351,7 @@ def test_at_mini_every_row_runs_and_gives_every_measure(monkeypatch):
     run_in_this_process(monkeypatch)
     write_waves("videos", count=24, side=64)
     words = ["videos=videos", "size=mini", "folder=study", "steps=2", "num=4", "sampler.steps=2"]
-    words += ["early.num=4", "early.sampler.steps=2"]
+    words += ["early.num=4", "early.sampler.steps=2", "camera_motion=1"]
     words += ["held_out.clips=2", "data.workers=0", "--seeds", "0", "--pilot"]
     with small_i3d():
         assert cli.main(["study", str(STUDY), *words]) == 0
@@ -301,3 +362,18 @@ def test_at_mini_every_row_runs_and_gives_every_measure(monkeypatch):
     assert len(outcomes) == 4
     for outcome in outcomes:
         assert wanted | {"gfvd_untrained", "speed_untrained"} <= outcome["values"].keys()
+
+
+@pytest.mark.matrix
+@pytest.mark.usefixtures("group")
+def test_on_footage_every_row_runs_and_gives_a_curve_of_the_track_distance(monkeypatch):
+    run_in_this_process(monkeypatch)
+    write_waves("videos", count=24, side=64)
+    words = ["videos=videos", "size=mini", "folder=study", "steps=2", "num_held_out=4"]
+    words += ["early.num=4", "early.sampler.steps=2", "held_out.clips=2", "--seeds", "1", "--pilot"]
+    assert cli.main(["study", str(STUDY), *words]) == 0
+    outcomes = read_outcomes(Path("study"))
+    assert len(outcomes) == 4
+    for outcome in outcomes:
+        assert {"tracks", "floor", "psnr", "pca"} <= outcome.values.keys()
+        assert [step for step, _ in outcome.curves["tracks"]] == [0, 2]

@@ -25,7 +25,7 @@ from pvvae.errors import ConfigError
 
 Files = list[tuple[Path, dict[str, Any]]]
 Keys = tuple[Any, ...]
-SECTIONS = ("with_variables", "with_size", "with_balls", "optional", "added")
+SECTIONS = ("with_variables", "with_size", "with_footage", "with_balls", "optional", "added")
 REMOVABLE = {"stages": 1, "measures": 1, "costs": 1, "sizes": 1, "slurm": 1, "factors": 3}
 """The keys in which a section removes an entry with null, and down to which depth."""
 SHAPING_RUNS = ("variables", "seeds", "stages", "sizes", "factors")
@@ -39,14 +39,23 @@ class Conditions:
     """Whether the command line has a variable or a stage's key."""
     size: str | None = None
     on_balls: bool = False
+    moves_camera: bool = False
+    """Whether ``camera_motion`` is above 0."""
 
-    def choice(self, data: Mapping[str, Any]) -> Keys:
-        """The path of the section for these videos or this size."""
-        return (
-            ("with_balls",)
-            if self.on_balls and data.get("with_balls")
-            else ("with_size", self.size)
-        )
+    def choice(self, data: Mapping[str, Any], places: Sequence[Mapping[str, Any]]) -> Keys:
+        """The path of the section for these videos or this size.
+
+        ``places`` are the files of ``data`` and then the command line. The last of them that has
+        an entry for this size decides between ``with_footage`` and ``with_size``.
+        """
+        if self.on_balls and data.get("with_balls"):
+            return ("with_balls",)
+        footage, sized = ("with_footage", self.size), ("with_size", self.size)
+        for own in () if self.moves_camera else reversed(places):
+            for keys in (footage, sized):
+                if (entry := found_at(own, keys)) is not ABSENT or own.get(keys[0], ABSENT) is None:
+                    return keys if isinstance(entry, str) else sized
+        return sized
 
     def has_size(self, label: object) -> bool:
         """Whether an entry of ``sizes``, such as ``cnn_tiny``, is one for this size."""
@@ -61,6 +70,8 @@ class MergedStudy:
     parts: Sequence[Change]
     overruled: Mapping[Keys, Any]
     """The values of our sections that have given way to the user's."""
+    has_footage: bool = False
+    """Whether ``with_footage`` has a file for these variables, even if the user overrules it."""
 
     def overrulings(self) -> Iterator[Change]:
         """For each of those values, the place in which the user has given another."""
@@ -87,7 +98,10 @@ def merge_study(path: Path, overrides: Sequence[str], conditions: Conditions) ->
         ConfigError: for a broken file, an unknown optional part, or a value that has no place.
     """
     whole, typed = codec.read_yaml(path), codec.apply_overrides({}, overrides)
-    files, choice = config_files(path), conditions.choice(whole)
+    files = config_files(path)
+    choice = conditions.choice(whole, [*(own for _, own in files), typed])
+    footage = found_at(whole, ("with_footage", conditions.size))
+    has_footage = isinstance(footage, str) and not (conditions.on_balls or conditions.moves_camera)
     files, replaced = _with_design(files, choice)
     if replaced is not None:
         plugins = [str((f.parent / p).resolve()) for f, d in files for p in d.get("plugins") or ()]
@@ -113,7 +127,7 @@ def merge_study(path: Path, overrides: Sequence[str], conditions: Conditions) ->
         later = {} if own is typed else typed
         overruled |= _keep_stage_keys(path, data, own, conditions, later=later)
     data["laws"] = _without_nulls(data.get("laws"), 1)
-    return MergedStudy(data, parts, overruled)
+    return MergedStudy(data, parts, overruled, has_footage)
 
 
 def _with_design(files: Files, choice: Keys) -> tuple[Files, dict[str, Any] | None]:
@@ -136,7 +150,8 @@ def _with_design(files: Files, choice: Keys) -> tuple[Files, dict[str, Any] | No
                 k: v for k, v in changed.items() if k not in (*SECTIONS, "plugins", "folder")
             }
             folder = {key: value for key, value in codec.read_yaml(file).items() if key == "folder"}
-            return [*config_files(design), (file, folder), *above], changed
+            kept = [] if choice[0] == "with_footage" else [(file, folder)]
+            return [*config_files(design), *kept, *above], changed
     return files, None
 
 

@@ -79,6 +79,9 @@ class DeclaredStudy:
     with_size: dict[str, dict[str, Any] | str | None] = field(default_factory=dict)
     """Overrides of this study file for each value of ``size=``, applied after ``with_variables``
     and in the same way. The name of another study's file puts that one in this file's place."""
+    with_footage: dict[str, str | None] = field(default_factory=dict)
+    """For each value of ``size=``, the study's file that takes this one's place, with its own
+    folder, unless ``camera_motion`` is above 0. ``with_size`` then applies instead."""
     with_balls: dict[str, Any] | str = field(default_factory=dict)
     """Overrides of this study file for ``videos=toy:balls``, which take the place of those in
     ``with_size``."""
