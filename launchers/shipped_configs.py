@@ -1,14 +1,9 @@
 """Finding the configs that come with the project, and naming them in messages."""
 
 import os
-import re
-import sys
 from pathlib import Path
 
-from pvvae.config.codec import SHIPPED_CONFIGS, shipped_name
-
-SUPERSEDED = re.compile(r"# Superseded by (configs/\S+\.yaml)\.")
-"""How the first line of a superseded config begins."""
+from pvvae.config.codec import SHIPPED_CONFIGS
 
 
 def config_named(name: str) -> Path:
@@ -32,17 +27,3 @@ def short_name(path: Path) -> str:
 def typed_name(path: Path) -> str:
     """Any config as one would type it for a command of ``pvvae``."""
     return short_name(path) if path.is_relative_to(SHIPPED_CONFIGS) else str(path)
-
-
-def successor(path: Path) -> str | None:
-    """The config that supersedes a shipped one; None for current configs and the user's own."""
-    if not path.is_file() or not shipped_name(path):
-        return None
-    found = SUPERSEDED.match(path.read_text())
-    return found[1] if found else None
-
-
-def announce_successor(path: Path) -> None:
-    """Tell the user if the config that is about to start has been superseded."""
-    if name := successor(path):
-        print(f"pvvae: {as_typed(path)} still works, but is superseded by {name}", file=sys.stderr)

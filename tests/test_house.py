@@ -29,10 +29,6 @@ FOR_USERS = {
     "status_printer": "tqdm calls it",
     "strided_queries": "docs/analysis.md: probes of one's own",
     "tracking_means": "docs/analysis.md: probes of one's own",
-    **{
-        f"handle_{event}": "html.parser calls it"
-        for event in ("starttag", "startendtag", "endtag", "data", "entityref", "charref", "decl")
-    },
 }
 """Names that no source of ours mentions again, and who uses them."""
 OFFERED = ("pvvae/autoencoder", "pvvae/diffusers", "pvvae/runs.py")

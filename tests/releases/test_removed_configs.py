@@ -44,6 +44,14 @@ def test_a_run_continues_from_its_own_config(capsys):
     assert_same_training(Path("runs/vit/metrics.jsonl"), Path("expected/vit.jsonl"))
 
 
+def test_a_study_shows_its_stored_report(capsys):
+    before = {path: path.stat().st_mtime_ns for path in Path("study").rglob("*")}
+    assert cli.main(["study", "study", "--report"]) == 0
+    said = capsys.readouterr()
+    assert Path("study/study.md").read_text() in said.out and STUDY in said.err
+    assert {path: path.stat().st_mtime_ns for path in Path("study").rglob("*")} == before
+
+
 def test_a_study_goes_on_with_a_copy_of_its_file(tmp_path):
     unpack(HERE / "59bf6b93.tar.xz", tmp_path / "release")
     for path in Path("release").glob("*.yaml"):

@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, TextIO
 from arch.ranges import Count, Seed
 from launchers.arguments import GOES_ON, add_command, add_no_check, add_overrides, number
 from launchers.outputs import add_overwrite, claim_folder
-from launchers.shipped_configs import announce_successor, config_named
+from launchers.shipped_configs import config_named
 from pvvae.errors import ConfigError
 
 if TYPE_CHECKING:
@@ -146,6 +146,9 @@ def _study_from_anywhere(arguments: argparse.Namespace) -> int:
     if arguments.report and arguments.file.is_dir():
         folder = arguments.file.absolute()
         arguments.file, stored = _stored_command(arguments.file)
+        is_removed = arguments.file.parts[0] == "configs" and not _is_found(arguments.file, folder)
+        if is_removed and not arguments.overrides and arguments.out is None:
+            return _show_stored_report(arguments, folder)
         arguments.overrides = [*stored, *arguments.overrides]
     else:
         try:
@@ -167,6 +170,26 @@ def _study_from_anywhere(arguments: argparse.Namespace) -> int:
         status = _study(arguments)
         arguments.folder = arguments.folder.absolute()
     return status
+
+
+def _is_found(file: Path, folder: Path) -> bool:
+    """Whether a study's file is shipped, or lies in a folder from which the study may have run."""
+    homes = (*folder.parents, *folder.resolve().parents)
+    return config_named(str(file)).is_file() or any((home / file).is_file() for home in homes)
+
+
+def _show_stored_report(arguments: argparse.Namespace, folder: Path) -> int:
+    """Print the last report of a study whose file is gone, since no new one can be written."""
+    from pvvae.config.reading import read_text
+
+    print(read_text(folder / "study.md"))
+    print(
+        f"pvvae: {arguments.file} is gone, so this is the stored report; to write it anew, copy "
+        "that file and those that it names from the release that ran the study",
+        file=sys.stderr,
+    )
+    arguments.folder = folder
+    return 0
 
 
 def _stored_command(folder: Path) -> tuple[Path, list[str]]:
@@ -202,7 +225,6 @@ def _study(arguments: argparse.Namespace) -> int:
     from pvvae.workflows.study.answers.learning_rates import short_sweep_warnings
     from pvvae.workflows.study.spec.expansion import RUNS
 
-    announce_successor(arguments.file)
     overrides = list(arguments.overrides)
     if arguments.at_once is not None:
         overrides.append(write_override("at_once", arguments.at_once))

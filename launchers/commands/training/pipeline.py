@@ -10,7 +10,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from launchers.arguments import GOES_ON, add_command, add_no_check, add_outdated_choice, given_flags
-from launchers.shipped_configs import announce_successor, config_named, typed_name
+from launchers.shipped_configs import config_named, typed_name
 from pvvae.config.deepspeed_file import add_deepspeed_options
 from pvvae.errors import ConfigError, one_line, quoted
 
@@ -133,7 +133,6 @@ def _pipeline(arguments: argparse.Namespace) -> int:
     from pvvae.run.processes import end_with_parent
 
     _check_overrides(arguments, read_yaml(arguments.file))
-    announce_successor(arguments.file)
     if arguments.with_parent:
         end_with_parent()
     flags = given_flags(arguments, "slurm", "no-check")

@@ -32,7 +32,7 @@ OURS = ("arch", "pvvae")
 MODEL = "pvvae.diffusers.autoencoder_pv"
 DIFFUSERS = "diffusers>=0.42"
 """The release that the export is tested with. Much older ones cannot load a model's own code."""
-REPLACED = {"arch": "", "pvvae": f'__version__ = "{__version__}"\n', "pvvae.diffusers": ""}
+REPLACED = {"pvvae": f'__version__ = "{__version__}"\n', "pvvae.diffusers": ""}
 """The packages whose own ``__init__.py`` would change the import system or diffusers itself."""
 MODULE_NAME = re.compile(
     r'(?m)(^ *from |family_in\(")(?=(?:arch|pvvae)\b)|(")(?=arch\.\w*"|pvvae\.")'

@@ -15,6 +15,6 @@ are in ``workflows/pages``.
 
 from pvvae.workflows.report.runs.comparison import comparison
 from pvvae.workflows.report.runs.curves import write_plots
-from pvvae.workflows.report.runs.page import build_report, without_times
+from pvvae.workflows.report.runs.page import build_report
 
-__all__ = ["build_report", "comparison", "without_times", "write_plots"]
+__all__ = ["build_report", "comparison", "write_plots"]

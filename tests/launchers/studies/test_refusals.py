@@ -63,10 +63,10 @@ def test_a_claim_about_a_row_that_is_not_run_is_refused(study):
 
 
 def test_a_shipped_study_is_checked_like_any_other(tmp_path, monkeypatch, capsys):
-    monkeypatch.setattr(power_law_analysis, "FEWEST", 5)  # the study has four sizes
-    path = SHIPPED_CONFIGS / "studies/real_video.yaml"
+    monkeypatch.setattr(power_law_analysis, "FEWEST", 50)  # the study has fewer sizes
+    path = SHIPPED_CONFIGS / "studies/data_size.yaml"
     assert cli.main(["study", str(path), f"folder={tmp_path}", "--dry-run", "--no-check"]) == 2
-    assert "a scaling law needs 5 sizes" in capsys.readouterr().err
+    assert "a scaling law needs 50 sizes" in capsys.readouterr().err
 
 
 def test_a_report_of_a_missing_folder_is_refused(study, tmp_path):

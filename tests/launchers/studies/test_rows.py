@@ -29,7 +29,7 @@ BALLS = ("videos=toy:balls", "size=mini")
 def is_current(path):
     plain = read_yaml(path)
     takes_videos = "videos" in plain.get("variables", ()) or plain.get("with_variables")
-    return takes_videos and "title" in plain and "Superseded" not in path.read_text()
+    return takes_videos and "title" in plain
 
 
 SHIPPED = [path.stem for path in sorted(CONFIGS.glob("studies/*.yaml")) if is_current(path)]

@@ -8,10 +8,10 @@ from pathlib import Path
 import pytest
 
 from pvvae.errors import ConfigError
-from pvvae.workflows.report import without_times
 from pvvae.workflows.report.runs.live import fingerprint, serve
 from pvvae.workflows.report.runs.page import report_page
 from tests.pvvae.workflows.report.conftest import write_own
+from tests.support.timeless import without_times
 
 
 @pytest.fixture(scope="module")

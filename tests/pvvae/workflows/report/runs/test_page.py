@@ -8,8 +8,8 @@ import pytest
 import yaml
 
 from pvvae.errors import ConfigError
-from pvvae.workflows.report import build_report, without_times
-from pvvae.workflows.report.runs.page import VOID
+from pvvae.workflows.report import build_report
+from tests.support.timeless import VOID, without_times
 
 
 @pytest.fixture(scope="module")

@@ -10,8 +10,6 @@ from pathlib import Path
 import pytest
 
 from launchers.status.unneeded import WHOLE
-from pvvae.workflows.report import without_times
-from pvvae.workflows.report.runs.page import VOID
 from pvvae.workflows.study.analysis import analyse
 from pvvae.workflows.study.outcomes import Outcome
 from pvvae.workflows.study.pages import plots, power_law
@@ -36,6 +34,7 @@ from tests.pvvae.workflows.study.made_up import (
     timed_question,
     whole_study,
 )
+from tests.support.timeless import VOID, without_times
 
 COMMAND = "pvvae study two.yaml"
 STUDIES = {
