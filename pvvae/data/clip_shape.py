@@ -1,5 +1,6 @@
 """Frames, height and width of a config's clips; defaults are the paper's."""
 
+from collections.abc import Sequence
 from dataclasses import dataclass
 
 from arch.interface import Backbone
@@ -80,6 +81,7 @@ class ClipShape(FrameSize):
         stride: int = 1,
         fps: float | None = None,
         partly: bool = False,
+        without: Sequence[int] = (),
     ) -> HeldOutClips:
         """Deterministic clips of this shape from a folder of shards.
 
@@ -97,4 +99,5 @@ class ClipShape(FrameSize):
             stride=stride,
             fps=fps,
             partly=partly,
+            without=without,
         )

@@ -202,6 +202,7 @@ def held_out_clips(
     windows: Windows = "first",
     step: int | None = None,
     find_shots: Callable[[ShardIndex], Shots] = Shots,
+    without: Sequence[int] = (),
 ) -> HeldOutClips:
     """All clips of a folder in their order, or ``limit`` of them, spread evenly over the videos.
 
@@ -221,6 +222,7 @@ def held_out_clips(
             among the ``limit`` are always drawn.
         step: start a clip every so many stored frames of a shot, instead of consecutively.
         find_shots: with ``step``, groups the samples into shots. By default none are joined.
+        without: the numbers of samples to leave out.
 
     Raises:
         ConfigError: if the folder has no shards, or samples that are too short or too small; if
@@ -232,6 +234,8 @@ def held_out_clips(
         require_size(index, frames=span, height=height, width=width)
     some = fitting(index, frames=span, height=height, width=width, fps=fps, late=SURELY)
     usable = np.arange(len(index)) if some is None else some.numbers()
+    if without and not len(usable := usable[~np.isin(usable, without)]):
+        raise ConfigError(f"{folder}: only clips that were trained on are long and large enough")
     if step is None:
         shots, lengths = None, window_lengths(index, frames=frames, stride=stride, fps=fps)
         counts = window_counts(index, lengths) if windows == "all" else np.ones_like(lengths)

@@ -1,4 +1,4 @@
-"""Noticing that clips which are measured as held out were trained on."""
+"""Finding the held-out clips that were trained on. A VAE's validation leaves them out."""
 
 import re
 from collections.abc import Iterator, Mapping, Sequence
@@ -12,14 +12,16 @@ from numpy.typing import NDArray
 from pvvae import config as codec
 from pvvae import distributed
 from pvvae.addresses import is_remote
-from pvvae.data.shards.index import PACKED_INDEX
+from pvvae.config.reading import read_object
+from pvvae.data.shards.index import PACKED_INDEX, ShardIndex
 from pvvae.data.shards.samples import load_contents
 from pvvae.data.shards.tars import digest_of_ends
 from pvvae.data.video.images import frames_in_folder
 from pvvae.errors import ConfigError
+from pvvae.files import write_json
 from pvvae.run.data_seen import LATENTS, data_named, index_digest
 from pvvae.run.fingerprints import path_in_run
-from pvvae.run.folder import is_run, read_config, run_of
+from pvvae.run.folder import is_begun, is_run, read_config, run_of
 from pvvae.run.progress import say
 
 BY_CONTENT = re.compile(r"[0-9a-f]{12,}-\d{7}")
@@ -27,8 +29,71 @@ BY_CONTENT = re.compile(r"[0-9a-f]{12,}-\d{7}")
 PREFIX = 12
 
 
+LEFT_OUT = ".trained_clips.json"
+"""In a run's folder: the numbers of the held-out samples that its validation leaves out."""
+
+
+def trained_samples(run: Path, held_out: str, *, train: str, init: Path | None) -> list[int]:
+    """The samples of ``held_out`` that a run's network has been trained on, or will be.
+
+    A run that has begun keeps the clips on which it was validated, so that its scores compare.
+
+    Raises:
+        ConfigError: if no other sample is left.
+    """
+    if is_begun(run):
+        if not (run / LEFT_OUT).is_file():
+            return []
+        if (kept := read_object(run / LEFT_OUT))["of"] == index_digest(held_out):
+            return list(kept["samples"])
+    index = ShardIndex.open(held_out, cut=True)
+    found, culprits = np.zeros(len(index), bool), []
+    for shards in dict.fromkeys([train, *(_trained_on(run_of(init), seen=()) if init else ())]):
+        with suppress(ConfigError, OSError):  # they may be gone, or are refused where they are read
+            if (same := _trained_mask(held_out, shards, len(index))).any():
+                found |= same
+                culprits.append(shards)
+    if found.all():
+        raise ConfigError(
+            f"data.held_out: all clips of {held_out} are in {' or '.join(culprits)}, which this "
+            "run or its init trains on; name other clips, or set data.held_out=null"
+        )
+    return [int(number) for number in np.flatnonzero(found)]
+
+
+def keep_trained_samples(run: Path, held_out: str, samples: Sequence[int]) -> None:
+    """Store the result of :func:`trained_samples` in a run that is about to begin."""
+    if is_begun(run) or not distributed.is_main():
+        return
+    if not samples:
+        (run / LEFT_OUT).unlink(missing_ok=True)
+        return
+    write_json(run / LEFT_OUT, {"of": index_digest(held_out), "samples": list(samples)})
+    say(f"data.held_out: validation leaves out {len(samples)} clips that were trained on")
+
+
+def _trained_mask(clips: str, shards: str, count: int) -> NDArray[np.bool_]:
+    if _is_same_folder(clips, shards):
+        return np.ones(count, bool)
+    if not (is_remote(clips) or is_remote(shards)):
+        trained, measured = (load_contents(Path(name, PACKED_INDEX)) for name in (shards, clips))
+        if trained is not None and measured is not None:
+            return _same_clips(measured.columns, trained.columns)
+    return np.zeros(count, bool)
+
+
+def _is_same_folder(clips: str, shards: str) -> bool:
+    if is_remote(clips) or is_remote(shards):
+        return clips.rstrip("/") == shards.rstrip("/")
+    if Path(clips).samefile(shards):
+        return True
+    return (digest := index_digest(shards)) is not None and digest == index_digest(clips)
+
+
 def say_if_validated_on_training(config: Any) -> None:
     """Warn if the held-out clips of a stage's config are among its training clips."""
+    if Path(config.run, LEFT_OUT).is_file():
+        return
     named = data_named(codec.encode(config))
     for key, clips in named.items():
         if key.endswith("held_out"):
@@ -73,12 +138,10 @@ def _say_overlap(key: str, clips: str, training: Sequence[str], *, by: str) -> b
 
 def _overlap(clips: str, shards: str) -> str:
     """How many of ``clips`` are in ``shards``, in words; empty if none is."""
+    if _is_same_folder(clips, shards):
+        return f"all clips of {clips}"
     if is_remote(clips) or is_remote(shards):
-        return f"all clips of {clips}" if clips.rstrip("/") == shards.rstrip("/") else ""
-    if Path(clips).samefile(shards):
-        return f"all clips of {clips}"
-    if (digest := index_digest(shards)) is not None and digest == index_digest(clips):
-        return f"all clips of {clips}"
+        return ""
     # Only shards that were packed here know their clips by content.
     trained, measured = (load_contents(Path(name, PACKED_INDEX)) for name in (shards, clips))
     if trained is None:
@@ -86,11 +149,18 @@ def _overlap(clips: str, shards: str) -> str:
     if measured is None:
         count = _packed_videos(Path(clips), trained.columns)
         return f"{count} videos of {clips}" if count else ""
-    keys, digests = measured.columns["key"], measured.columns["digest"]
-    found = (digests != b"") & _among(digests, trained.columns["digest"])
+    found = _same_clips(measured.columns, trained.columns)
+    return f"{found.sum()} of the {len(found)} clips of {clips}" if found.any() else ""
+
+
+def _same_clips(
+    measured: Mapping[str, NDArray[Any]], trained: Mapping[str, NDArray[Any]]
+) -> NDArray[np.bool_]:
+    keys, digests = measured["key"], measured["digest"]
+    found: NDArray[np.bool_] = (digests != b"") & _among(digests, trained["digest"])
     if BY_CONTENT.fullmatch(keys[0].decode()):  # the first release numbered its clips
-        found |= _among(keys, trained.columns["key"])
-    return f"{found.sum()} of the {len(keys)} clips of {clips}" if found.any() else ""
+        found |= _among(keys, trained["key"])
+    return found
 
 
 def _packed_videos(folder: Path, trained: Mapping[str, NDArray[Any]]) -> int:

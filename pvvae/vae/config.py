@@ -13,6 +13,7 @@ from pvvae.config import check_ranges
 from pvvae.data.clip_shape import latent_grid
 from pvvae.data.clips import DataConfig, TrainingClips
 from pvvae.data.held_out import HeldOutClips
+from pvvae.data.overlap import trained_samples
 from pvvae.data.schedule import Bucket
 from pvvae.data.usage import crops_planes
 from pvvae.distributed.micro_batches import check_clips, check_sharing
@@ -206,8 +207,19 @@ class VAETrainingConfig(RunConfig):
                 mixed=not self.objective.by_slot,
                 planar=crops_planes(Path(self.run)),
             ),
-            held_out=self.data.with_camera_motion(self.held_out.open(self.data)),
+            held_out=self.data.with_camera_motion(self.open_held_out()),
         )
+
+    def open_held_out(self) -> HeldOutClips | None:
+        """Open the held-out clips that were never trained on; None without ``data.held_out``."""
+        return self.held_out.open(self.data, without=self.trained_held_out())
+
+    def trained_held_out(self) -> list[int]:
+        """The held-out samples that validation leaves out; see :func:`trained_samples`."""
+        if self.data.held_out is None:
+            return []
+        init = self.init_run
+        return trained_samples(Path(self.run), self.data.held_out, train=self.data.train, init=init)
 
     def check_processes(self, processes: int) -> None:
         """Check that a step has enough clips for this many processes.

@@ -26,7 +26,7 @@ from pvvae.vae.validation import SHOWN
 def compare_with_teacher(config: VAETrainingConfig) -> None:
     """Score and time both decoders on the teacher's latents, in fp32 and on one process."""
     run, device = Path(config.run), distributed.device()
-    if config.teacher is None or (clips := config.held_out.open(config.data)) is None:
+    if config.teacher is None or (clips := config.open_held_out()) is None:
         return
     teacher, student = load_teacher(config.teacher).to(device), load_vae(run).backbone.to(device)
     losses = ObjectiveConfig(lpips_net=config.objective.lpips_net, gan_weighting="fixed")

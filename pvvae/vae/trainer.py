@@ -14,6 +14,7 @@ from pvvae import distributed, seeding
 from pvvae.config.reading import expected_form, read_object
 from pvvae.data.clips import ClipBatch
 from pvvae.data.idle_processes import say_idle
+from pvvae.data.overlap import keep_trained_samples
 from pvvae.data.shards.subset import subset_videos
 from pvvae.data.usage import record_data
 from pvvae.distributed.collectives import divide_by_sp_size
@@ -143,6 +144,8 @@ def train(
     """
     with Run(config, stage=stage) as run:
         if not run.finished:
+            if config.data.held_out is not None:
+                keep_trained_samples(run.folder, config.data.held_out, config.trained_held_out())
             if config.branch is not None:
                 from pvvae.training.branch import start_branch
 

@@ -58,8 +58,10 @@ class HeldOutConfig(ClipShape):
         check_ranges(self)
         check_metrics(self.metrics, where="held_out.metrics", frames=self.frames)
 
-    def open(self, data: DataConfig) -> HeldOutClips | None:
+    def open(self, data: DataConfig, *, without: Sequence[int] = ()) -> HeldOutClips | None:
         """Open the clips at the training frame rate; None if ``data.held_out`` is null.
+
+        ``without`` has the numbers of samples to leave out.
 
         Raises:
             ConfigError: if there are no shards, or all samples are too short or too small.
@@ -72,6 +74,7 @@ class HeldOutConfig(ClipShape):
             stride=data.frame_stride,
             fps=data.fps,
             partly=True,
+            without=without,
         )
 
 
