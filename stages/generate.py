@@ -43,6 +43,7 @@ from pvvae.errors import ConfigError, said_of
 from pvvae.files import write_array, write_json
 from pvvae.pretrained.vae_source import check_trained
 from pvvae.run.fingerprints import digest_of
+from pvvae.run.folder import is_begun
 from pvvae.run.interface import Input, Interface
 from pvvae.run.items import BackgroundWorker, ResumableItems
 from pvvae.run.progress import say
@@ -350,14 +351,20 @@ def _prompts(config: Config, generator: Generator, first: Beginnings | None) -> 
         texts = training_prompts(Path(config.latte), num=config.num, seed=config.seed)
     elif not texts and isinstance(first, ShardBeginnings):
         texts = [first.clips.sample(i).caption for i in range(config.num)]
-    if len(texts) > config.num:
-        say(f"prompts: {config.num} samples take only the first {config.num} of {len(texts)}")
+    is_new = not is_begun(Path(config.run))  # one that has begun is finished as it was asked for
+    if is_new and len(config.prompts) > config.num:
+        raise ConfigError(
+            f"prompts: {config.num} samples would take only the first of {len(texts)} prompts; set "
+            f"num to {len(texts)} or more, or give fewer prompts"
+        )
     prompts = Prompts(
         encoder=generator.text_encoder(distributed.device()),
         texts=texts[: config.num] or [""],
         negatives=[config.negative_prompt],
     )
-    prompts.say_losses(guidance=config.sampler.guidance)
+    if is_new:
+        prompts.check_guidance(config.sampler.guidance, key="the guidance")
+    prompts.say_losses()
     return prompts
 
 

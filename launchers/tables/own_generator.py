@@ -74,6 +74,9 @@ def plan(
         if sampling is not None:
             sampler = sampling["sampler"] | {"guidance": scale} | config.sampler
             sets, samples = sampling | shared | {"sampler": sampler}, own / "samples"
+            if scale == 1 and sets.get("negative_prompt"):  # the row without guidance has none
+                begun = read_config(samples) if is_run(samples) else {}
+                sets["negative_prompt"] = begun.get("negative_prompt", "")
             commands.append(shared_stage("generate", samples, sets, processes=processes))
         sets = scoring | {"samples": str(samples)}
         commands.append(

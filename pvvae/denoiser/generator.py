@@ -59,19 +59,20 @@ class Sampleable:
 
     @cached_property
     def sampler(self) -> SamplerConfig:
-        """The recommended sampler, with the default solver if its own is a plugin that is absent.
+        """The recommended sampler.
 
-        Exports hold only the name and the keys of a solver, and never its code.
+        Raises:
+            ConfigError: if its solver is a plugin that is not loaded. Exports hold only the name
+                and the keys of a solver, and never its code.
         """
         settings = dict(self.facts.sampler)
         method = settings.get("method")
         name = method.get("name") if isinstance(method, dict) else method
         if isinstance(name, str) and name not in registry.names(SolverConfig):
-            del settings["method"]
-            say(
-                f"{self.name}: recommends the solver {quoted(name)}, whose plugin is not loaded, "
-                f"so {SamplerConfig.method} is used; name its file with --plugins, or plugins= in "
-                "Python"
+            raise ConfigError(
+                f"{self.name}: recommends the solver {quoted(name)}, whose plugin is not loaded; "
+                "name its file with --plugins (plugins= in Python), or choose another solver with "
+                "`pvvae sample --method euler`"
             )
         return codec.decode(SamplerConfig, settings, f"{self.name}: sampler")
 

@@ -57,13 +57,19 @@ class Prompts:
         """The prompt of sample ``index``."""
         return self.texts[index % len(self.texts)]
 
-    def say_losses(self, *, guidance: float) -> None:
-        """Say which parts of the prompts have no effect."""
+    def check_guidance(self, guidance: float, *, key: str) -> None:
+        """Raise a ConfigError if this guidance, set by ``key``, ignores a negative prompt."""
+        if any(self.negatives) and guidance == 1:
+            raise ConfigError(
+                f"negative_prompt: has no effect at a guidance of 1; leave it out, or set {key} to "
+                "a value such as 4"
+            )
+
+    def say_losses(self) -> None:
+        """Say which parts of the prompts the encoder drops."""
         different = list(dict.fromkeys(filter(None, (*self.texts, *self.negatives))))
         if line := self.encoder.losses(different, what="prompts"):
             say(line)
-        if any(self.negatives) and guidance == 1:
-            say("the negative prompt has no effect at a guidance of 1; try a guidance of 4")
 
     def conditioned(
         self, denoiser: Callable[..., Tensor], block: range, *, device: torch.device

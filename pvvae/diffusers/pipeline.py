@@ -300,7 +300,8 @@ class PVPipeline(DiffusionPipeline):  # type: ignore[misc]
             texts=[text for text in texts or [""] for _ in range(batch.repeats)],
             negatives=[text for text in negatives or [""] for _ in range(batch.repeats)],
         )
-        prompts.say_losses(guidance=self._guidance_scale)
+        prompts.check_guidance(self._guidance_scale, key="guidance_scale")
+        prompts.say_losses()
         return prompts
 
     def _callback_inputs(self, callback: Callback | None, names: Sequence[str]) -> Sequence[str]:

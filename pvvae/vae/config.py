@@ -31,7 +31,7 @@ from pvvae.pretrained.runs import (
 from pvvae.pretrained.stored_facts import ENDINGS
 from pvvae.pretrained.vae_source import check_foreign, is_foreign, load_foreign
 from pvvae.pretrained.widening import is_narrower, is_variant, widen
-from pvvae.run.folder import is_run, run_of
+from pvvae.run.folder import is_begun, is_run, run_of
 from pvvae.run.interface import HELD_OUT, OPTIONAL_CLIPS, TRAIN, UNRECORDED, Input
 from pvvae.run.run import RunConfig
 from pvvae.training.loop import LoopConfig, TuningConfig
@@ -188,6 +188,10 @@ class VAETrainingConfig(RunConfig):
         Raises:
             ConfigError: naming the key or folder that cannot be used with this many processes.
         """
+        if self.held_out.metrics and self.data.held_out is None and not is_begun(Path(self.run)):
+            raise ConfigError(
+                "held_out.metrics: need validation clips; set data.held_out, or remove the metrics"
+            )
         self.check_processes(processes)
         self.check_shapes()
         if self.init is not None and not (self.narrower_init or self.variant_init):

@@ -105,9 +105,7 @@ class HeldOut:
         is_square = config.height == config.width
         self._shows_balls = clips is not None and clips.index.holds_balls and is_square
         self._plugins = None
-        if config.metrics and clips is None:
-            say("held_out.metrics: are not measured without validation clips; set data.held_out")
-        elif config.metrics:
+        if config.metrics and clips is not None:
             from pvvae.metrics.plugin_scorer import PluginScorer  # few training runs need it
 
             self._plugins = PluginScorer(

@@ -71,9 +71,11 @@ def test_the_solver_samples_from_a_run_and_an_export_never_runs_it_unasked(forge
 
     forget_plugins()
     capsys.readouterr()
-    assert np.array_equal(sample("--num", 2, run="export", out="without"), euler)
+    assert cli.main(["sample", "--run", "export", "--out", "none"]) == 2
     assert capsys.readouterr().err.count("solver 'renoise', whose plugin is not loaded") == 1
-    assert np.array_equal(called(), euler)
+    assert np.array_equal(sample("--num", 2, "--method", "euler", run="export", out="e"), euler)
+    with pytest.raises(ValueError, match="whose plugin is not loaded"):
+        called()
     assert np.array_equal(called(plugins=["renoise.py"]), own)
     forget_plugins()
     assert np.array_equal(sample("--num", 2, "--plugins", "renoise.py", run="export"), own)

@@ -103,6 +103,15 @@ def test_guidance_leads_away_from_the_negative_prompt():
     assert np.abs(empty.astype(int) - prompted("", out="none")).max() <= 1
 
 
+def test_prompts_that_would_have_no_effect_are_refused(capsys):
+    words = ["sample", "--run", "runs/text", "--out", "out", f"--prompt={RED}"]
+    assert cli.main([*words, "--negative-prompt", GREEN]) == 2
+    assert "negative_prompt: has no effect at a guidance of 1" in capsys.readouterr().err
+    assert cli.main([*words, f"--prompt={GREEN}", "--num", "1"]) == 2
+    assert "set num to 2 or more" in capsys.readouterr().err
+    assert len(prompted(RED, GREEN)) == 2
+
+
 def test_an_export_takes_prompts_without_its_run_or_encoder():
     from pvvae.diffusers import PVPipeline
 

@@ -59,3 +59,8 @@ def test_clips_are_known_by_content_and_through_the_latents(capsys):
     assert said("mixed").startswith("clips: 2 of the 4 clips of mixed are in ")
     assert said("others").startswith("clips: 2 videos of others are in ")
     assert said(shutil.copytree("data", "copy")).startswith("clips: all clips of copy are in ")
+
+
+def test_metrics_without_held_out_clips_are_refused():
+    with pytest.raises(ConfigError, match=r"held_out\.metrics: need validation clips"):
+        train("vae", "held_out.metrics={curvature: {name: latent_curvature}}")

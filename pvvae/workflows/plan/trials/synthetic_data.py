@@ -16,6 +16,7 @@ from pvvae.denoiser.config import DenoiserTrainingConfig
 from pvvae.denoiser.validation import SampleFVDConfig
 from pvvae.run.tracking import TrackingConfig
 from pvvae.vae.config import VAETrainingConfig
+from pvvae.vae.validation import HeldOutConfig
 from pvvae.workflows.plan.denoiser_rehearsal import latent_bucket
 from pvvae.workflows.prepare.pack import pack
 
@@ -32,6 +33,7 @@ def from_scratch(config: object, folder: Path) -> Training:
         keys["early"] = SampleFVDConfig()
         return kind(**keys)
     keys["data"] = replace(config.data, held_out=None)
+    keys["held_out"] = replace(config.held_out, metrics=HeldOutConfig.metrics)
     keys["objective"] = replace(config.objective, gan_start=0, discriminator_warmup=0)
     return kind(**keys)
 
