@@ -233,7 +233,6 @@ class _Maker:
         batch = min(config.batch, config.num)
         self._generation.check_memory(batch, frames=self._frames, remedy="num or batch")
         if config.known:
-            generator.say_if_drifting(self._frames, backbone)
             counts = {config.known} if self.first is None else self.first.group_counts(config.num)
             for count in sorted(counts):
                 generator.say_if_unlearned(count, backbone)

@@ -129,13 +129,10 @@ WITHOUT_EFFECT = (
     "optimizer.params.fused",
     "optimizer.params.torch_adam",
     "zero_force_ds_cpu_optimizer",
+    ZERO + "round_robin_gradients",  # it changes only the speed, and would reorder our checkpoints
 )
 """The beginnings of settings that matter only with fp16 or NVMe, or that choose among equal
 implementations of AdamW."""
-LEFT_OUT = {
-    ZERO + "round_robin_gradients": "it changes only the speed, and would reorder our checkpoints"
-}
-"""Settings that change no result, and that a run goes without. The user is told the reason."""
 BATCH = "data.slots and the batch of data.buckets (for Latte, batch and slots)"
 INSTEAD = {
     "train_batch_size": BATCH,
@@ -207,8 +204,6 @@ def deepspeed_keys(source: object, *, has_discriminator: bool) -> dict[str, Any]
     if refused:
         parts = (f"{', '.join(paths)}: {remedy}" for remedy, paths in refused.items())
         raise ConfigError(f"{where}: {'. '.join(parts)}")
-    for path in filter(settings.get, LEFT_OUT):
-        _say_once(f"{where}: {path}: is left off, since {LEFT_OUT[path]}")
     if file.unused:
         _say_once(f"{where}: {', '.join(file.unused)}: is not used; set --processes or --hostfile")
     second = {f"discriminator_{k}": v for k, v in keys.items() if k.startswith("engine.")}
@@ -324,9 +319,7 @@ def _translated(path: str, value: Any) -> dict[str, Any]:
         if path == "tensorboard.enabled" and value and not importlib.util.find_spec("tensorboard"):
             raise ValueError("needs a package; run `pip install tensorboard`, or write false")
         return {f"engine.deepspeed.{path}": value}
-    if path in LEFT_OUT or (
-        value in OFF and not path.startswith(CHANGE_RESULTS_WHEN_OFF) and not _near(path)
-    ):
+    if value in OFF and not path.startswith(CHANGE_RESULTS_WHEN_OFF) and not _near(path):
         return {}
     if path in FIXED:
         if value != FIXED[path]:

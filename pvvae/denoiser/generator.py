@@ -107,15 +107,6 @@ class Sampleable:
                 "train one with history=0.2 or more"
             )
 
-    def say_if_drifting(self, frames: int, backbone: Backbone) -> None:
-        """Warn about drift if a rollout of ``frames`` is longer than three training clips."""
-        window = frames_of(self.facts.shape[1], backbone)
-        if frames > 3 * window:
-            say(
-                f"{frames} frames are made in windows of {window}, each from the last; long videos "
-                "drift in colour and lose detail"
-            )
-
     def say_if_unlearned(self, groups: int, backbone: Backbone) -> None:
         """Warn if the generator was not trained to continue from this number of groups."""
         learned = self.facts.history_groups

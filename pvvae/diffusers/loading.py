@@ -1,6 +1,5 @@
 """``from_pretrained`` and ``save_pretrained`` as in diffusers, with one-line errors."""
 
-import warnings
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from importlib.util import find_spec
@@ -176,7 +175,7 @@ class PublishedModel(Autoencoder, ModelMixin):  # type: ignore[misc]
             save_directory: the destination, which is created if necessary.
             is_main_process: False writes nothing.
             save_function: has no effect, here as in diffusers.
-            safe_serialization: False is answered with a warning; pickles are not written.
+            safe_serialization: has no effect, since pickles are never written.
             variant: the variant of the weights, such as "fp16"; others beside it stay.
             max_shard_size: the size above which weights are split into files with an index.
             push_to_hub: whether to send them to the Hugging Face hub as well.
@@ -188,8 +187,6 @@ class PublishedModel(Autoencoder, ModelMixin):  # type: ignore[misc]
         """
         if not is_main_process:
             return
-        if not safe_serialization:
-            warnings.warn("safe_serialization: weights are safetensors all the same", stacklevel=2)
         folder = Path(save_directory)
         check_finite(self.state_dict(), where=str(folder))
         save = super(Autoencoder, self).save_pretrained

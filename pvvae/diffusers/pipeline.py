@@ -247,7 +247,6 @@ class PVPipeline(DiffusionPipeline):  # type: ignore[misc]
             check_room(frames, given=frames_of(known, backbone))
             begun = self._beginnings(given, model, shape, batch, known=known, from_end=from_end)
         if known:
-            model.say_if_drifting(frames, backbone)
             for count in sorted(begun.group_counts(batch.num) if begun else [known]):
                 model.say_if_unlearned(count, backbone)
 

@@ -345,8 +345,6 @@ def _report_artefacts(arguments: argparse.Namespace, watcher: ArtefactWatcher) -
 
         write_artefact_page(arguments.html, found.facts, title=arguments.video.name)
         print(f"{arguments.html}: a crop or a plot of each artefact")
-    elif found.facts["findings"]:
-        print("--html PAGE.html writes a page with a crop or a plot of each artefact")
 
 
 # --- A folder of videos

@@ -352,7 +352,7 @@ class LogInterval:
 
 
 def say_attention(network: Network, *, dtype: torch.dtype, key: str = "backbone") -> None:
-    """Print which attention kernel training uses, if the network offers a choice.
+    """Print which attention kernel training uses on a GPU, if the network offers a choice.
 
     Raises:
         ConfigError: if the requested kernel cannot run on this device.
@@ -361,5 +361,5 @@ def say_attention(network: Network, *, dtype: torch.dtype, key: str = "backbone"
         line = network.attention_used(distributed.device(), dtype)
     except ValueError as error:
         raise ConfigError(f"{key}.{error}") from None
-    if line is not None:
+    if line is not None and distributed.device().type != "cpu":
         say(line)

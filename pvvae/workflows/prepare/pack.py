@@ -377,8 +377,8 @@ def _none(folder: Path, count: int, reason: str, advice: str) -> ConfigError:
 
 
 def _same(folders: Sequence[FolderReport]) -> tuple[tuple[str, ...], ...]:
-    """Sources of all folders that look the same, if any was packed just now."""
-    if all(folder.already_done for folder in folders):
+    """Sources that look the same on both sides of the split, if any was packed just now."""
+    if len(folders) < 2 or all(folder.already_done for folder in folders):
         return ()
 
     def records() -> Iterator[SourceRecord]:
@@ -388,7 +388,9 @@ def _same(folders: Sequence[FolderReport]) -> tuple[tuple[str, ...], ...]:
     # Read twice, so that only the thumbnails of those that look the same are held in memory.
     names = {name for group in alike((r.name, r.looks) for r in records()) for name in group}
     similar = {r.name: r for r in records() if r.name in names} if names else {}
-    return tuple(alike(((name, record.looks) for name, record in similar.items()), similar))
+    held = {one.name for unit in read_units(folders[-1].folder / RECORDS) for one in unit.sources}
+    groups = alike(((name, record.looks) for name, record in similar.items()), similar)
+    return tuple(group for group in groups if 0 < len(held.intersection(group)) < len(group))
 
 
 def _finish(

@@ -173,7 +173,7 @@ def test_deepspeeds_other_names_for_a_setting_are_taken(capsys):
         f"engine.deepspeed.{ZERO}stage3_gather_16bit_weights_on_model_save": True,
         "optimizer.name": "adamw",
     }
-    assert "round_robin_gradients: is left off" in capsys.readouterr().err
+    assert capsys.readouterr().err == ""
 
 
 def test_one_message_lists_all_that_must_change(monkeypatch):

@@ -97,8 +97,8 @@ def test_a_save_in_the_place_of_another_leaves_nothing_of_it(small, tmp_path):
 
 
 def test_no_pickle_is_written_and_none_is_opened(small, tmp_path):
-    with pytest.warns(UserWarning, match="^safe_serialization: weights are safetensors all the"):
-        small.save_pretrained(tmp_path, variant="fp16", safe_serialization=False)
+    small.save_pretrained(tmp_path, variant="fp16", safe_serialization=False)
+    assert {path.suffix for path in tmp_path.iterdir()} <= {".json", ".safetensors", ".md"}
     same(AutoencoderPV.from_pretrained(tmp_path, variant="fp16"), small)
     assert told(tmp_path, use_safetensors=False).startswith("use_safetensors: ")
     mark = tmp_path / "mark"

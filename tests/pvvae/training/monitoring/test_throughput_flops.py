@@ -5,6 +5,7 @@ import torch
 from torch import cuda
 
 from arch.vit import ViTConfig
+from pvvae import distributed
 from pvvae.errors import ConfigError
 from pvvae.training.monitoring.gpus import DEVICES, device_named, usable_memory
 from pvvae.training.monitoring.interval import say_attention
@@ -26,9 +27,13 @@ def test_an_unknown_device_is_told_with_those_known() -> None:
 VIT = next(config for config in backbone_configs() if isinstance(config, ViTConfig))
 
 
-def test_the_kernel_is_named_with_the_reason(capsys: pytest.CaptureFixture[str]) -> None:
-    say_attention(VIT.build(), dtype=torch.bfloat16)
-    assert capsys.readouterr().err == "attention: sdpa on cpu (flash-attn needs an NVIDIA GPU)\n"
+def test_the_kernel_is_named_only_on_a_gpu(capsys, monkeypatch) -> None:
+    say_attention(network := VIT.build(), dtype=torch.bfloat16)
+    assert capsys.readouterr().err == ""
+    monkeypatch.setattr(distributed, "device", lambda: torch.device("cuda"))
+    monkeypatch.setattr(network, "attention_used", lambda device, _: f"attention on {device}")
+    say_attention(network, dtype=torch.bfloat16)
+    assert capsys.readouterr().err == "attention on cuda\n"
 
 
 def test_a_network_without_a_choice_says_nothing(capsys: pytest.CaptureFixture[str]) -> None:

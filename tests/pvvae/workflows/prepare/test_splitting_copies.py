@@ -140,3 +140,9 @@ def test_the_command_pack_leaves_copies_out_too(videos: Path, tmp_path: Path) ->
     options = ["--short-side", "32", "--processes", "1", "--held-out", "0.mp4"]
     assert cli.main(["data", "pack", str(videos), str(tmp_path / "out"), *options]) == 0
     assert trained(tmp_path / "out") == ["1.mp4", "2.mp4", "3.mp4"]
+
+
+def test_videos_that_look_the_same_are_named_only_across_the_split(videos, tmp_path) -> None:
+    assert packed(videos, tmp_path / "a", "1.mp4").same == ()
+    (across,) = packed(videos, tmp_path / "b", "0.mp4", drop_copies=False).same
+    assert set(across) == {"0.mp4", "copy.mp4"}
