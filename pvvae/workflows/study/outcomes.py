@@ -4,6 +4,7 @@ A cell is one value of every factor, and usually one row of a table. Each of its
 atomically to ``FOLDER/outcomes/CELL_seedN.json``.
 """
 
+import hashlib
 import json
 import re
 from collections.abc import Mapping
@@ -153,7 +154,23 @@ def arm_name(arm: Arm) -> str:
 
 def file_name(arm: Arm, seed: int) -> str:
     """Name of the file with the outcome of an arm and a seed."""
-    return f"{plain_name(arm_name(arm))}_seed{seed}.json"
+    return f"{distinct_name(arm_name(arm))}_seed{seed}.json"
+
+
+def distinct_name(text: str) -> str:
+    """:func:`plain_name`, with a digest after it if that drops more than punctuation."""
+    if re.fullmatch(r"[\w\s.,:;=()+%/*-]*", text, re.ASCII):
+        return plain_name(text)
+    digest = hashlib.sha256(text.encode(errors="backslashreplace")).hexdigest()
+    return f"{plain_name(text)}-{digest[:8]}"
+
+
+def outcome_path(folder: Path, arm: Arm, seed: int) -> Path:
+    """The file of an outcome. One that is stored under its plain name stays there."""
+    plain = folder / OUTCOMES / f"{plain_name(arm_name(arm))}_seed{seed}.json"
+    path = plain.with_name(file_name(arm, seed))
+    is_stored = path != plain and plain.is_file()
+    return plain if is_stored and arm_name(read_outcome(plain).arm) == arm_name(arm) else path
 
 
 def plain_name(text: str) -> str:
@@ -167,7 +184,7 @@ def write_outcome(folder: Path, outcome: Outcome) -> Path:
     """Write one outcome of the study in ``folder``, and return its path."""
     from pvvae.files import write_json
 
-    path = folder / OUTCOMES / file_name(outcome.arm, outcome.seed)
+    path = outcome_path(folder, outcome.arm, outcome.seed)
     # Keys are sorted in the file, so the order of factors is kept beside them.
     plain = plain_outcome(outcome) | {"factors": list(outcome.arm)}
     write_json(path, plain | formats.stamp(), shared=True)

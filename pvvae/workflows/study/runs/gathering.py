@@ -14,12 +14,11 @@ from pvvae.metrics.score_catalog import PLUGIN_PREFIX, plugin_labels
 from pvvae.run.data_seen import index_digest, value_at
 from pvvae.run.folder import device_hours, read_metrics, training_seconds
 from pvvae.workflows.study.outcomes import (
-    OUTCOMES,
     TRAINING_SECONDS,
     Outcome,
     Point,
-    file_name,
     is_complete,
+    outcome_path,
     read_outcome,
     write_outcome,
 )
@@ -115,7 +114,7 @@ def found_now(
 
 def earlier_outcome(folder: Path, cell: Trial) -> Outcome | None:
     """The cell's stored outcome, if it exists and has values."""
-    path = folder / OUTCOMES / file_name(cell.arm, cell.seed)
+    path = outcome_path(folder, cell.arm, cell.seed)
     outcome = read_outcome(path) if path.is_file() else None
     return outcome if outcome is not None and outcome.values else None
 

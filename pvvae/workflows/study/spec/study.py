@@ -28,7 +28,7 @@ from arch.ranges import Count, Number, Positive, Range, Seed
 from pvvae import config as codec
 from pvvae.config.layers import overlap
 from pvvae.errors import ConfigError, prefixed
-from pvvae.workflows.study.outcomes import Arm, arm_name, plain_name
+from pvvae.workflows.study.outcomes import Arm, arm_name, distinct_name
 from pvvae.workflows.study.spec.entries import (
     FLOPS,
     RATE_OF,
@@ -486,10 +486,10 @@ def _check_cells(study: DeclaredStudy) -> None:
     files: dict[str, str] = {}
     for arm in study.arms:
         name = arm_name(arm)
-        other = files.setdefault(plain_name(name), name)
+        other = files.setdefault(distinct_name(name), name)
         if other != name:
             raise ConfigError(
-                f"rows {other!r} and {name!r} would share the file {plain_name(name)}; rename a "
+                f"rows {other!r} and {name!r} would share the file {distinct_name(name)}; rename a "
                 "value"
             )
     if len(files) < len(study.arms):

@@ -67,3 +67,13 @@ def test_a_command_that_has_lost_a_file_is_not_complete(tmp_path):
     assert is_complete(tmp_path, command=True)
     (tmp_path / "train/00000.tar").unlink()
     assert not is_complete(tmp_path, command=True)
+
+
+def test_rows_whose_names_differ_only_in_dropped_letters_have_their_own_files(tmp_path):
+    names = ["小", "大", "a & b", "a_b"]
+    for name in names:
+        write_outcome(tmp_path, Outcome(arm={"row": name}, seed=0, values={}))
+    assert sorted(one.arm["row"] for one in read_outcomes(tmp_path)) == sorted(names)
+    small = Outcome(arm={"row": "小"}, seed=0, values={"psnr": 1.0})
+    stored = write_outcome(tmp_path, small).rename(tmp_path / "outcomes/cell_seed0.json")
+    assert write_outcome(tmp_path, small) == stored and len(read_outcomes(tmp_path)) == 4
