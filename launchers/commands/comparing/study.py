@@ -160,10 +160,14 @@ def _study_from_anywhere(arguments: argparse.Namespace) -> int:
             if (home := _working_folder(arguments, None)) in (None, Path.cwd()):
                 raise
     if folder is not None and (home := _working_folder(arguments, folder)) is None:
-        raise ConfigError(
-            f"{folder}: was moved, or its file {arguments.file} cannot be read; name the study's "
-            f"file and its variables, with folder={shlex.quote(str(folder))}"
-        )
+        from pvvae.config.overrides import write_override
+
+        arguments.overrides.append(write_override("folder", str(folder)))  # it is a copy, or moved
+        if (home := _working_folder(arguments, folder)) is None:
+            raise ConfigError(
+                f"{folder}: its file {arguments.file} cannot be read from here; name the study's "
+                f"file and its variables, with folder={shlex.quote(str(folder))}"
+            )
     arguments.out = arguments.out and arguments.out.absolute()
     with chdir(str(home)):
         arguments.file = config_named(str(arguments.file))

@@ -395,3 +395,12 @@ def test_a_full_disk_starts_no_other_run_and_fails_no_row(ask, runs, monkeypatch
     assert "the disk is full, so no other run is started" in capsys.readouterr().err
     assert len(runs.given) == 1 and not outcomes(ask())
     assert run(ask()) == 0
+
+
+def test_a_copy_of_its_outcomes_gives_the_report(ask, runs, path, tmp_path, capsys):
+    folder, copy = ask().folder, tmp_path / "elsewhere/copy"
+    assert cli.main(["study", str(path)]) == 0
+    shutil.copytree(folder, copy, ignore=shutil.ignore_patterns("runs", "*.md", "*.jsonl"))
+    capsys.readouterr()
+    assert cli.main(["study", str(copy), "--report"]) == 0
+    assert "4 of 4 runs" in (copy / "study.md").read_text()
