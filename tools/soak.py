@@ -25,7 +25,7 @@ from dataclasses import asdict, dataclass
 from pathlib import Path
 from typing import IO
 
-from launchers.lab.bench.training.toy_data import make_shards
+from launchers.lab.bench.training.toy_data import VIDEOS, make_shards
 from pvvae.run.folder import checkpoint_folders, is_finished, step_of_folder
 from tools.killing import PATIENCE, BrokenRunError, partials, slay, until
 
@@ -96,6 +96,7 @@ def soak(folder: Path, *, kills: int, seed: int) -> None:
         BrokenRunError: at the first thing that is not as it must be.
     """
     shards = make_shards(folder / "material")
+    make_shards(shards.with_name("held_out"), first=VIDEOS)
     whole = folder / "whole"
     if not is_finished(whole):
         print("the undisturbed run", flush=True)
@@ -161,7 +162,8 @@ def kill_once(run: Path, shards: Path, *, number: int, seed: int) -> Kill | None
 @contextlib.contextmanager
 def running(run: Path, shards: Path, log: IO[str]) -> Iterator[subprocess.Popen[bytes]]:
     """The command, in the background; it does not outlive this, whatever happens."""
-    words = [f"run={run}", f"data.train={shards}", f"data.held_out={shards}", *SETTINGS]
+    held_out = shards.with_name("held_out") / shards.name
+    words = [f"run={run}", f"data.train={shards}", f"data.held_out={held_out}", *SETTINGS]
     command = [sys.executable, "-m", "launchers", "train", str(CONFIG), "--processes", "2", *words]
     process = subprocess.Popen(command, cwd=ROOT, stdout=log, stderr=log)
     try:

@@ -31,6 +31,9 @@ PREFIX = 12
 
 LEFT_OUT = ".trained_clips.json"
 """In a run's folder: the numbers of the held-out samples that its validation leaves out."""
+SWEEP = "_sweep"
+"""Ends the name of the folder with a study's sweep. Its runs only rank learning rates, on a part of
+the training clips that their ``init`` has usually seen."""
 
 
 def trained_samples(run: Path, held_out: str, *, train: str, init: Path | None) -> list[int]:
@@ -41,6 +44,8 @@ def trained_samples(run: Path, held_out: str, *, train: str, init: Path | None) 
     Raises:
         ConfigError: if no other sample is left.
     """
+    if run.parent.name.endswith(SWEEP):
+        return []
     if is_begun(run):
         if not (run / LEFT_OUT).is_file():
             return []

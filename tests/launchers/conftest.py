@@ -55,8 +55,18 @@ def packed(videos: Path, tmp_path_factory: pytest.TempPathFactory) -> Path:
     return out
 
 
+@pytest.fixture(scope="session")
+def unseen(tmp_path_factory: pytest.TempPathFactory) -> Path:
+    """Like ``packed``, of other videos."""
+    folder = tmp_path_factory.mktemp("unseen")
+    for name in ("left", "right"):
+        write_video(folder / "videos" / name / f"{name}.mp4", ~moving_squares(36, 52, 70), fps=FPS)
+    pack(folder / "videos", folder / "packed", frames=17, short_side=48, shards=2)
+    return folder / "packed"
+
+
 @pytest.fixture
-def config(tmp_path: Path, packed: Path) -> Path:
+def config(tmp_path: Path, packed: Path, unseen: Path) -> Path:
     """A predictive stage of the toy VAE that takes two steps; its run folder is tmp_path/run."""
     data = {
         "stage": "predictive",
@@ -66,7 +76,7 @@ def config(tmp_path: Path, packed: Path) -> Path:
         "discriminator": None,
         "data": {
             "train": str(packed),
-            "held_out": str(packed),
+            "held_out": str(unseen),
             "slots": 2,
             "buckets": [{"frames": 17, "height": 32, "width": 48, "batch": 1}],
         },

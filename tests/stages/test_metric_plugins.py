@@ -47,7 +47,7 @@ TRAINING = "steps: 1, engine: {zero_stage: 0, precision: fp32}, optimizer: {lr: 
 STAGES = {
     "vae": (
         f"stage: predictive, {TRAINING}, backbone: {{name: toy, latent_channels: 4}}, init: null, "
-        "objective: {weight_lpips: 0}, discriminator: null, data: {train: data, held_out: data, "
+        "objective: {weight_lpips: 0}, discriminator: null, data: {train: seen, held_out: data, "
         f"slots: 2, workers: 0, buckets: [{{{SIZE}, batch: 1}}]}}, "
         f"held_out: {{clips: 3, {SIZE}, metrics: {ALL}}}"
     ),
@@ -93,6 +93,7 @@ def runs(shards, tmp_path_factory, group, measured_fast):
     with chdir(tmp_path_factory.mktemp("metrics")), pytest.MonkeyPatch.context() as patch:
         patch.setattr(registry, "_members", {k: dict(v) for k, v in registry._members.items()})
         shutil.copytree(shards / "train", "data")
+        shutil.copytree(shards / "held_out", "seen")
         Path("edges.py").write_text(EXAMPLES[0])
         Path("more.py").write_text(EXAMPLES[1] + LIGHT)
         for name, keys in STAGES.items():

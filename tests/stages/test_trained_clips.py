@@ -28,6 +28,7 @@ def test_validation_leaves_out_what_the_run_or_its_init_was_trained_on(capsys):
     pack(videos="others", out="mixed")
     with pytest.raises(ConfigError, match="all clips of mixed are in new or"):
         psnr("none", "data.train=new", "data.held_out=mixed")
+    assert psnr("vae_sweep/a", "data.train=new", "data.held_out=data")
     shutil.copytree("videos/green", "third/green")
     pack(videos="third", out="green")
     mixed = psnr("mixed", "data.train=green", "data.held_out=mixed")

@@ -19,13 +19,16 @@ LATENTS = 256
 """The number of latents. Ours, like ``VIDEOS``: more than a batch, and made in a second."""
 
 
-def make_shards(folder: Path, *, size: int = SIZE, frames: int = FRAMES) -> Path:
-    """Pack videos of sliding noise, reusing any that exist, and return the folder of shards."""
+def make_shards(folder: Path, *, size: int = SIZE, frames: int = FRAMES, first: int = 0) -> Path:
+    """Pack videos of sliding noise, reusing any that exist, and return the folder of shards.
+
+    The videos have consecutive seeds from ``first``.
+    """
     for number in range(VIDEOS):
         path = folder / "videos" / f"{number}.mp4"
         path.parent.mkdir(parents=True, exist_ok=True)
         if not path.exists():  # else those packed already would count as changed
-            write_video(path, _sliding(number, size, frames), fps=25)
+            write_video(path, _sliding(first + number, size, frames), fps=25)
     pack(folder / "videos", folder / "shards", short_side=size, shards=2, frames=frames)
     return folder / "shards"
 
