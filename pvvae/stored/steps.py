@@ -54,6 +54,17 @@ def release_of(path: Path) -> Release | None:
     return (int(found[1]), int(found[2])) if found else None
 
 
+def check_extensible(shards: Path, index: Mapping[str, Any] | None) -> None:
+    """Refuse to pack into a folder of the first release, which kept no record of its sources."""
+    settings = index["settings"] if index else {}
+    is_finished = "fingerprint" in settings and "group" not in settings
+    if is_finished or (shards / ".survey.jsonl").exists():
+        remedy = "train on it as it is, or choose" if is_finished else "it is unfinished, so choose"
+        raise ConfigError(
+            f"{shards}: pvvae 0.1.0 packed it, and nothing can be added; {remedy} another folder"
+        )
+
+
 def equal_shares(config: Stored) -> Stored:
     """Before 0.4.0, all classes were sampled equally often."""
     return {"class_shares": "equal"} | config if config.get("stage") == "generate" else config

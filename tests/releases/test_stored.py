@@ -48,14 +48,16 @@ def test_a_stored_config_resolves_to_its_own_values(release, name):
 
 
 @pytest.mark.parametrize("line", FINISHED)
-def test_a_finished_command_repeats_nothing(release, line):
+def test_a_finished_command_repeats_nothing(release, line, capsys):
     def stored() -> dict[Path, bytes]:
         folders = ("data", "runs", "study/runs")
         files = (path for folder in folders for path in Path(folder).rglob("[!.]*"))
         return {path: path.read_bytes() for path in files if path.is_file()}
 
     before = stored()
-    assert cli.main(line.split()) == 0
+    is_refused = release == FIRST and line.startswith("data pack")
+    assert cli.main(line.split()) == (2 if is_refused else 0)
+    assert ("train on it as it is" in capsys.readouterr().err) == is_refused
     assert stored() == before
 
 

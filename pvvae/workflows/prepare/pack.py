@@ -10,9 +10,10 @@ from dataclasses import replace
 from pathlib import Path
 
 from pvvae.data.shards.index import PACKED_INDEX, RECORDS
+from pvvae.data.shards.samples import read_index
 from pvvae.errors import ConfigError
 from pvvae.files import raise_if_unwritable
-from pvvae.workflows.prepare import earlier_packs
+from pvvae.stored.steps import check_extensible
 from pvvae.workflows.prepare.cooperation import folder_lock, forget_headers, read_headers_of_all
 from pvvae.workflows.prepare.duplicates import alike
 from pvvae.workflows.prepare.earlier_packs import growth_of
@@ -148,10 +149,8 @@ def pack(
         asked = "--drop-cuts" if settings.store == "file" else f"--store {settings.store}"
         raise ConfigError(f"--check headers: only with --store file; {asked} decodes every video")
     wish = SplitRequest(names=held_out, fraction=held_out_fraction)
-    begun = earlier_packs.original_sides(source, out, settings, wish, frame_folders=frame_folders)
-    if begun:
-        with folder_lock(out):
-            return _complete(begun, settings, processes=processes, on_progress=on_progress)
+    for folder in (out, out / "train", out / "held_out"):
+        check_extensible(folder, read_index(folder / PACKED_INDEX))
     found = listed or (
         find_any(
             Path(source),
@@ -263,28 +262,6 @@ def _planned(
                 f"{packer.out / packer.lost[0]}{more}: missing or truncated, so written again"
             )
     return sides, packers
-
-
-def _complete(
-    sides: Mapping[Path, Sequence[Source]],
-    settings: PackSettings,
-    *,
-    processes: int,
-    on_progress: Callable[[int, int], None],
-) -> PackReport:
-    """Keep the folders that the first release finished, and pack the others with its split."""
-    reports: list[FolderReport] = []
-    for folder, sources in sides.items():
-        if report := earlier_packs.finished_report(folder):
-            reports.append(report)
-            continue
-        headers = read_headers(sources, settings, processes=processes)
-        earlier_packs.restart(folder)
-        packers = [FolderPacker(folder, sources, headers, settings)]
-        _read(packers, processes=processes, part=None, on_progress=on_progress)
-        _check_clips(packers)
-        reports.extend(_finish(packers, reports[0].classes if reports else ()))
-    return PackReport(folders=tuple(reports))
 
 
 def _read(

@@ -75,3 +75,10 @@ def test_no_other_code_asks_which_release_wrote_a_file():
         if any(name in path.read_text() for name in ("RELEASE_KEY", "pvvae_version", "release_of"))
     }
     assert asking == {"pvvae/formats.py", "pvvae/stored/steps.py", "pvvae/stored/begun.py"}
+
+
+def test_an_unfinished_pack_of_the_first_release_is_refused(tmp_path):
+    steps.check_extensible(tmp_path, None)
+    (tmp_path / ".survey.jsonl").touch()
+    with pytest.raises(ConfigError, match="it is unfinished, so choose another folder"):
+        steps.check_extensible(tmp_path, None)
