@@ -1,6 +1,7 @@
 """The cosine transform of patches, with its strongest coefficients first."""
 
 import math
+from functools import reduce
 
 import torch
 from torch import Tensor, nn
@@ -70,13 +71,22 @@ class PatchCosines(nn.Module):
 
 def _cosines(length: int) -> Tensor:
     """The orthonormal DCT-II matrix (length, length), lowest frequency first."""
-    places = torch.arange(length, dtype=torch.float64)
-    rows = torch.cos(math.pi / length * (places + 0.5) * places[:, None]) * math.sqrt(2 / length)
-    return rows * torch.where(places == 0, math.sqrt(0.5), 1.0)[:, None]
+    places = range(length)
+    waves = [[math.cos(math.pi / length * (x + 0.5) * k) for x in places] for k in places]
+    rows = torch.tensor(waves, dtype=torch.float64) * math.sqrt(2 / length)
+    rows[0] *= torch.tensor(math.sqrt(0.5), dtype=torch.float32)  # this rounding decides ties too
+    return rows
 
 
 def _variances(rows: Tensor, correlation: float) -> Tensor:
-    """Variance of each cosine's coefficient, where neighbours have that correlation."""
-    places = torch.arange(len(rows), dtype=torch.float64)
-    covariance = correlation ** (places[:, None] - places).abs()
-    return ((rows @ covariance) * rows).sum(dim=1)
+    """Variance of each cosine's coefficient, where neighbours have that correlation.
+
+    A horizontal and a vertical cosine tie, so the last bit of these variances decides which
+    channel gets which, and stored weights depend on that. A matrix product rounds differently in
+    each release of torch and on each processor, so the order of the additions is written out.
+    """
+    places = range(len(rows))
+    powers = [[correlation ** abs(i - j) for j in places] for i in places]
+    covariance = torch.tensor(powers, dtype=torch.float64)
+    terms = reduce(torch.add, (rows[:, i, None] * covariance[i] for i in places)) * rows
+    return reduce(torch.add, (reduce(torch.add, terms.T[i::4]) for i in places[:4]))

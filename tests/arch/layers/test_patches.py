@@ -52,3 +52,13 @@ def test_each_coefficient_of_markov_video_has_variance_one() -> None:
 def test_more_coefficients_than_values_are_refused() -> None:
     with pytest.raises(ValueError, match="a patch has 54 values, and so no 55 coefficients"):
         PatchCosines(PATCH, coefficients=VALUES + 1)
+
+
+@pytest.mark.parametrize(
+    ("patch", "released"), [((4, 8, 8), -855.69), ((4, 4, 4), 2021.09), ((1, 8, 8), -694.0)]
+)
+def test_coefficients_that_tie_keep_the_channels_that_stored_weights_expect(patch, released):
+    """The sums are those of 0.9.0 on torch 2.13. One swap of two channels changes them."""
+    places = torch.arange(3 * math.prod(patch)).double()
+    coefficients = PatchCosines(patch, coefficients=len(places))(places.square().sin())
+    assert (coefficients @ places.sin()).item() == pytest.approx(released, abs=0.02)
