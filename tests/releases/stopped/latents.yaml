@@ -1,0 +1,10 @@
+stage: extract_latents
+run: runs/latents
+vae: box:balls_plus
+train: data/train
+held_out: data/held_out
+frames: 17
+height: 32
+width: 32
+clip_step: 2
+workers: 0
