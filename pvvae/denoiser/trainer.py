@@ -39,9 +39,11 @@ from pvvae.pretrained.generator_files import latents_of
 from pvvae.pretrained.learned_latents import check_same_captions, keep_latents
 from pvvae.pretrained.text_encoder import TextEncoder
 from pvvae.run import checkpoints
+from pvvae.run.declarations import read_provenance
 from pvvae.run.folder import read_metrics
 from pvvae.run.progress import say
 from pvvae.run.run import Run
+from pvvae.stored.steps import CLEAN_AVERAGE
 from pvvae.training.branch import start_branch
 from pvvae.training.loop import run_loop, write_snapshot
 from pvvae.training.monitoring.alerts import Planned
@@ -197,6 +199,7 @@ class DenoiserTrainer:
             accumulation=len(self.micro_batches),
             sp_size=config.sequence_parallel,
         )
+        self.engine.has_clean_average = read_provenance(folder).get(CLEAN_AVERAGE) is True
         say_attention(network, dtype=self.engine.dtype, key="denoiser")
         self.early: SampleFVD | None = None
         if config.early.num:

@@ -107,6 +107,8 @@ class Engine:
         self.gradient_norm = 0.0
         """Norm of the last step's gradient, before clipping."""
         self._updates = 0  # counted here, since reading the optimizer's count waits for the GPU
+        self.has_clean_average = False
+        """Whether the EMA leaves out the initial weights; a trainer sets what its run says."""
         self._average: list[Tensor] | None = None
         if config.ema_decay is not None:
             self._average = [shard.detach().clone() for shard in self._sharding.weights()]
@@ -190,7 +192,7 @@ class Engine:
             norm = self._engine.get_global_grad_norm()
         if self._average is not None and self._engine.was_step_applied():
             self._updates += 1
-            decay = self.config.decay_at(self._updates)
+            decay = self.config.decay_at(self._updates, clean=self.has_clean_average)
             for mean, shard in zip(self._average, self._sharding.weights(), strict=True):
                 mean.lerp_(shard.detach(), 1.0 - decay)
         return norm

@@ -153,7 +153,7 @@ class EngineConfig:
     code uses 0.9999."""
     ema_warmup: bool = False
     """Limit the EMA's decay to n / (n + 9) at update n, so that it covers about the last tenth of
-    the run and soon forgets the initial weights."""
+    the run. The initial weights are no part of the average in either case."""
     autotune: bool | None = None
     """Let cuDNN time its convolution kernels for each new shape and keep the fastest. null is true
     unless ``deterministic``. This key and the next two apply to the whole training step: where a
@@ -196,10 +196,17 @@ class EngineConfig:
                 "optimizer of its own"
             )
 
-    def decay_at(self, update: int) -> float:
-        """EMA decay at the optimizer's ``update``, counted from 1."""
+    def decay_at(self, update: int, *, clean: bool = False) -> float:
+        """EMA decay at the optimizer's ``update``, counted from 1.
+
+        With ``clean``, the initial weights get no share of the average.
+        """
         assert self.ema_decay is not None
-        return min(self.ema_decay, update / (update + 9)) if self.ema_warmup else self.ema_decay
+        decay = self.ema_decay
+        if self.ema_warmup:
+            return min(decay, update / (update + 9))
+        # The same weighting of the updates so far, scaled to sum to 1, as in Adam's correction.
+        return 1 - (1 - decay) / (1 - decay**update) if clean else decay
 
 
 def deepspeed_settings(

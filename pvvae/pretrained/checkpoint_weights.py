@@ -11,9 +11,11 @@ from pvvae.config.reading import expected_form
 from pvvae.errors import ConfigError
 from pvvae.pretrained.weight_files import LazyTensors, check_finite, open_tensors
 from pvvae.run.data_seen import value_at
+from pvvae.run.declarations import read_provenance
 from pvvae.run.folder import read_config
 from pvvae.run.fragments import FragmentReader
 from pvvae.run.progress import say
+from pvvae.stored.steps import CLEAN_AVERAGE
 
 PARTS: Mapping[str, str] = {
     "vae": "generator",
@@ -85,7 +87,7 @@ def say_if_young(run: Path, step: int, *, remedy: str) -> None:
     decay = value_at(plain, "engine.ema_decay")
     if not isinstance(decay, float) or not step or value_at(plain, "engine.ema_warmup"):
         return
-    if (share := decay**step) > MAX_INITIAL_SHARE:
+    if (share := decay**step) > MAX_INITIAL_SHARE and not read_provenance(run).get(CLEAN_AVERAGE):
         say(
             f"{run}: its averaged weights are still {decay:g}^{step} = {share:.1%} the initial "
             f"ones (engine.ema_decay); {remedy}"

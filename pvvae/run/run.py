@@ -40,6 +40,7 @@ from pvvae.run.declarations import (
     PROVENANCE,
     declared_inputs,
     interface_of,
+    read_provenance,
 )
 from pvvae.run.fingerprints import INPUTS, PLUGIN_PLACES
 from pvvae.run.folder import (
@@ -50,6 +51,7 @@ from pvvae.run.folder import (
     lines_until,
     newest_step,
     read_config,
+    run_of,
 )
 from pvvae.run.inputs import GENERATOR, keep_inputs, notes_on_inputs
 from pvvae.run.interface import DECLARED
@@ -70,7 +72,7 @@ from pvvae.run.resume import (
 from pvvae.run.tracking import Tracker, TrackingConfig
 from pvvae.run.trust import remember
 from pvvae.stored.runs import going_on
-from pvvae.stored.steps import STOPS_COLLAPSE
+from pvvae.stored.steps import CLEAN_AVERAGE, STOPS_COLLAPSE
 
 # --- Unused plugins
 
@@ -240,7 +242,8 @@ class Run:
             forget_changes(self.folder)
             interface = DECLARED.get(file_name(type(config)))
             declared = {INTERFACE: asdict(interface)} if interface else {}
-            facts = {STOPS_COLLAPSE: True, STARTED_AT: os.path.abspath(self.folder)}
+            facts: dict[str, Any] = {STOPS_COLLAPSE: True, STARTED_AT: os.path.abspath(self.folder)}
+            facts[CLEAN_AVERAGE] = _has_clean_average(self._plain)
             if typed := [name for name in config.plugins if not os.path.isabs(name)]:
                 facts[PLUGIN_PLACES] = {name: os.path.abspath(name) for name in typed}
             write_json(self.folder / PROVENANCE, provenance() | declared | facts)
@@ -334,6 +337,12 @@ class Run:
         if self._tracker is not None:
             self._tracker.close()
         self._release()
+
+
+def _has_clean_average(plain: Mapping[str, Any]) -> bool:
+    """Whether a new run's average is free of initial weights. A branch continues its trunk's."""
+    trunk = plain.get("branch")
+    return not trunk or read_provenance(run_of(Path(trunk))).get(CLEAN_AVERAGE) is True
 
 
 def provenance() -> dict[str, Any]:

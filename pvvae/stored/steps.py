@@ -23,6 +23,8 @@ PROVENANCE = "provenance.json"
 """In the run folder. Its version stamp covers the whole folder."""
 STOPS_COLLAPSE = "stops_collapse"
 """Key in it: whether the run rolls back after a collapse by default."""
+CLEAN_AVERAGE = "clean_average"
+"""In a run's provenance: whether its moving average leaves the initial weights out."""
 PLANAR = "planar_crops"
 """Key in a run's ``data.json``: whether a VAE's run crops videos before they become RGB."""
 WINDOWED_STAGES = ("extract_latents", "evaluate_generation", "evaluate_reconstruction")
@@ -80,6 +82,11 @@ def warned_collapses(provenance: Stored) -> Stored:
     return {STOPS_COLLAPSE: False} | provenance
 
 
+def averages_from_start(provenance: Stored) -> Stored:
+    """Before 0.10.0, a moving average began as the initial weights, and forgot them slowly."""
+    return {CLEAN_AVERAGE: False} | provenance
+
+
 def rgb_crops(facts: Stored) -> Stored:
     """Before 0.7.0, videos became RGB before they were cropped."""
     return {PLANAR: False} | facts
@@ -108,7 +115,7 @@ def needs_by_name(jobs: Stored) -> Stored:
 
 STEPS: Mapping[Kind, Sequence[Callable[[Stored], Stored]]] = {
     "run_config": (equal_shares, first_windows),
-    "provenance": (warned_collapses,),
+    "provenance": (warned_collapses, averages_from_start),
     "data_facts": (rgb_crops,),
     "clip_manifest": (own_rates, still_camera),
     "jobs": (needs_by_name,),

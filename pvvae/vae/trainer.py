@@ -22,7 +22,9 @@ from pvvae.distributed.micro_batches import own_micro_batches, sp_group_and_coun
 from pvvae.engine import Engine, KernelFlags, compile_static, share_clips, step_all_or_none
 from pvvae.pretrained.runs import checkpoint_of
 from pvvae.run import checkpoints
+from pvvae.run.declarations import read_provenance
 from pvvae.run.run import Run
+from pvvae.stored.steps import CLEAN_AVERAGE
 from pvvae.training.loop import run_loop, write_snapshot
 from pvvae.training.monitoring.alerts import Planned
 from pvvae.training.monitoring.interval import say_attention
@@ -315,6 +317,7 @@ class VAETrainer:
             sp_size=sp_size,
             frozen=vae.backbone.encoder if freeze_encoder else None,
         )
+        self.generator.has_clean_average = read_provenance(run.folder).get(CLEAN_AVERAGE) is True
         say_attention(vae.backbone, dtype=self.generator.dtype)
         self.forward = Forward(
             self.generator, vae.backbone, objective=config.objective, seed=config.seed

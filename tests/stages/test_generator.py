@@ -7,6 +7,7 @@ from pathlib import Path
 
 import numpy as np
 import pytest
+import torch
 from PIL import Image
 
 from launchers import cli
@@ -120,7 +121,22 @@ def test_a_clip_is_continued_under_its_own_class_or_none():
     assert labels("out/.run") == ["green"]
 
 
-def test_a_young_average_is_named_and_can_be_left_out(capsys):
+def test_a_young_average_holds_none_of_the_initial_weights(capsys):
+    train(
+        "latte",
+        "run=runs/slow",
+        "engine.ema_decay=0.9999",
+        "loop={log_every: 1, checkpoint_every: 1}",
+    )
+    run = Path("runs/slow")
+    first, last = (load_denoiser(run, step=step, average=False).state_dict() for step in (1, 2))
+    mean = {name: (first[name] + last[name]) / 2 for name in last}
+    torch.testing.assert_close(load_denoiser(run).state_dict(), mean, atol=1e-5, rtol=0)
+    assert "initial ones" not in capsys.readouterr().err
+
+
+def test_a_young_average_of_an_earlier_release_is_named_and_can_be_left_out(capsys, monkeypatch):
+    monkeypatch.setattr("pvvae.run.run._has_clean_average", lambda plain: False)
     train("latte", "run=runs/slow", "engine.ema_decay=0.9999")
     capsys.readouterr()
     averaged = sample("--num", 1, run="runs/slow")

@@ -59,7 +59,12 @@ def test_a_new_run_folder_says_what_it_is(folder: Path) -> None:
     }
     facts = json.loads((folder / "provenance.json").read_text())
     origin = {"command", "commit", "folder", "packages", "processes", "python", "started"}
-    assert set(facts) == origin | {"format_version", "pvvae_version", "stops_collapse"}
+    assert set(facts) == origin | {
+        "format_version",
+        "pvvae_version",
+        "stops_collapse",
+        "clean_average",
+    }
 
 
 def test_a_machine_without_git_has_runs_too(

@@ -16,6 +16,7 @@ FIXTURES = {
         {"stage": "extract_latents", "windows": "first"},
     ),
     steps.warned_collapses: ({}, {"stops_collapse": False}),
+    steps.averages_from_start: ({}, {"clean_average": False}),
     steps.rgb_crops: ({"steps": 2}, {"steps": 2, "planar_crops": False}),
     steps.own_rates: (
         {"draw": {"num": 2}},
@@ -34,7 +35,7 @@ TODAY = [
     ("run_config", {"stage": "generate", "class_shares": "data"}),
     ("run_config", {"stage": "extract_latents", "windows": "all"}),
     ("run_config", {"stage": "latte"}),
-    ("provenance", {"stops_collapse": True}),
+    ("provenance", {"stops_collapse": True, "clean_average": True}),
     ("data_facts", {"planar_crops": True}),
     ("jobs", {"vae": JOB}),
 ]
