@@ -6,8 +6,7 @@ import logging
 import os
 import socket
 import warnings
-from collections.abc import Iterator, Sequence
-from contextlib import contextmanager, nullcontext
+from collections.abc import Sequence
 from typing import Any
 
 import deepspeed
@@ -44,33 +43,10 @@ class ReducingEngine(ObservedEngine):
         chosen: str | None = super()._do_optimizer_sanity_check(basic_optimizer)
         return ZERO_OPTIMIZATION if chosen == BFLOAT16 else chosen
 
-    def _broadcast_model(self) -> None:
-        with _scalars_as_vectors(self.module):
-            super()._broadcast_model()
-
-    def _configure_zero_optimizer(self, optimizer: Any) -> Any:
-        is_sharded = self.zero_optimization_partition_weights()  # ZeRO 3 broadcasts once more
-        with _scalars_as_vectors(self.module) if is_sharded else nullcontext():
-            return super()._configure_zero_optimizer(optimizer)
-
     def buffered_allreduce_fallback(self, *arguments: Any, **named: Any) -> None:
         # ZeRO 0 copies all gradients into a buffer and back, even if there is nobody to send to.
         if distributed.world_size() > 1:
             super().buffered_allreduce_fallback(*arguments, **named)
-
-
-@contextmanager
-def _scalars_as_vectors(network: nn.Module) -> Iterator[None]:
-    """Give scalar parameters one dimension, since DeepSpeed broadcasts a view of their bytes."""
-    scalars: list[Any] = [p for p in network.parameters() if p.ndim == 0]
-    for scalar in scalars:
-        scalar.data = scalar.data.reshape(1)
-    yield
-    for scalar in scalars:
-        if hasattr(scalar, "ds_shape"):  # the shape in which ZeRO 3 gathers it
-            scalar.ds_shape = torch.Size()
-        if scalar.numel():
-            scalar.data = scalar.data.reshape(())
 
 
 def deepspeed_engine(

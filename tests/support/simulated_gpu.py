@@ -422,6 +422,8 @@ def _patch_collectives() -> None:
     )
     distributed.sum_ = distributed.collectives.sum_ = sum_
     dist.distributed_c10d._get_object_coll_device = _returning("cuda")
+    # For gloo, DeepSpeed would copy each tensor to the host, which it does not do for NCCL.
+    mock.patch("deepspeed.comm.torch._needs_cpu_staging", _returning(False)).start()
 
 
 def install(machine: Machine | None = None, *, computes: bool = True) -> None:
