@@ -124,7 +124,12 @@ class Autoencoder(nn.Module):
 
     @classmethod
     def from_run(
-        cls, run: str | Path, *, latents: str | Path | None = None, step: int | None = None
+        cls,
+        run: str | Path,
+        *,
+        latents: str | Path | None = None,
+        step: int | None = None,
+        measure: bool = False,
     ) -> Self:
         """The trained VAE of a run.
 
@@ -134,13 +139,15 @@ class Autoencoder(nn.Module):
                 ``latents_mean`` and ``latents_std``; None keeps those that came with the encoder
                 if it has not been trained since, and otherwise leaves zeros and ones.
             step: the step of the checkpoint; None means the newest.
+            measure: whether to measure unknown statistics on some of the run's training clips, as
+                ``pvvae export`` does.
 
         Raises:
             ConfigError: if there is no VAE, or the latents are another encoder's.
         """
         from pvvae.autoencoder.opening import open_model
 
-        return cls._of(*open_model(Path(run), latents=latents, step=step))
+        return cls._of(*open_model(Path(run), latents=latents, step=step, measure=measure))
 
     @classmethod
     def _of(

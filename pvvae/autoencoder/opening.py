@@ -10,7 +10,7 @@ from pvvae import config as codec
 from pvvae.errors import ConfigError
 from pvvae.model import PredictiveVAE
 from pvvae.pretrained.box import resolve_vae
-from pvvae.pretrained.exported_statistics import channel_facts
+from pvvae.pretrained.exported_statistics import channel_facts, measured_facts
 from pvvae.pretrained.inherited import lost_statistics, weight_facts
 from pvvae.pretrained.runs import load_vae, vae_config
 from pvvae.pretrained.scored_runs import holds_runs, latents_in
@@ -27,6 +27,7 @@ def open_model(
     step: int | None = None,
     plugins: Sequence[str | Path] = (),
     variant: str | None = None,
+    measure: bool = False,
 ) -> tuple[PredictiveVAE, AutoencoderConfig, PredictionFacts]:
     """Load a float32 VAE, its config and whether it predicts. Arguments: see ``Autoencoder``."""
     codec.load_plugins({"plugins": [str(plugin) for plugin in plugins]})
@@ -45,11 +46,14 @@ def open_model(
         facts = known.latents
         if latents is None and known.lost_source:
             warnings.warn(lost_statistics(path, known), stacklevel=3)
+            measure = False  # other models may rely on the statistics of that source
     if latents is not None:
         facts = channel_facts(Path(latents), vae=vae, run=path)
     elif holds_runs(folder := model_folder(source)) and (own := latents_in(folder)):
         with suppress(ConfigError):  # an earlier step has another encoder, whose scale is unknown
             facts = channel_facts(own, vae=vae, run=path)
+    if measure and facts is None and kind == "run":
+        facts = measured_facts(path, vae)
     if facts is not None:
         config = replace(
             config,

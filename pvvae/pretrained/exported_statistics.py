@@ -1,12 +1,15 @@
-"""The latent statistics that an export carries: checking them, and writing them for diffusers."""
+"""The latent statistics of an export: checking, measuring and writing them for diffusers."""
 
 from pathlib import Path
 
 import torch
 
-from pvvae import formats
+from pvvae import distributed, formats
+from pvvae.addresses import is_remote
 from pvvae.config.reading import expected_form, read_object
-from pvvae.data.latents.metadata import STATISTICS, encoder_digest
+from pvvae.data.held_out import held_out_clips
+from pvvae.data.latents.metadata import STATISTICS, ChannelStatistics, encoder_digest
+from pvvae.data.video.pixels import to_pixels
 from pvvae.errors import ConfigError, said_of, shown
 from pvvae.files import apply_umask, write_json
 from pvvae.model import PredictiveVAE
@@ -18,13 +21,16 @@ from pvvae.pretrained.stored_facts import ChannelFacts
 from pvvae.pretrained.weight_files import CONFIG
 from pvvae.run.declarations import interface_of
 from pvvae.run.fingerprints import path_in_run
-from pvvae.run.folder import read_config
+from pvvae.run.folder import read_config, run_of
 from pvvae.run.inputs import in_words
 from pvvae.run.outdated import changes_under
-from pvvae.run.progress import say
+from pvvae.run.progress import progress, say
 
 LATENTS = ("latents_mean", "latents_std")
 """What pipelines of diffusers normalise latents by, as keys of a VAE's config."""
+MEASURED = 32
+"""The training clips that an export encodes if it has no statistics. Ours: each has hundreds of
+values of every channel, and a large VAE takes seconds for one on a CPU."""
 
 
 def channel_facts(latents: Path, *, vae: PredictiveVAE, run: Path) -> ChannelFacts:
@@ -78,6 +84,41 @@ def channel_facts(latents: Path, *, vae: PredictiveVAE, run: Path) -> ChannelFac
         return ChannelFacts(mean, std, f"{int(facts['count'])} clips, {latents}")
 
 
+def measured_facts(run: Path, vae: PredictiveVAE) -> ChannelFacts | None:
+    """Measure the channels on some of a run's training clips; None if those cannot be read."""
+    data = read_config(run_of(run)).get("data") or {}
+    if not (data.get("train") and data.get("buckets")):
+        return None
+    shape = min(data["buckets"], key=lambda one: (-one["frames"], one["height"] * one["width"]))
+    where = data["train"] if is_remote(data["train"]) else path_in_run(run_of(run), data["train"])
+    device = distributed.device()
+    backbone, parts = vae.backbone.to(device), list[ChannelStatistics]()
+    try:
+        clips = held_out_clips(
+            where,
+            frames=shape["frames"],
+            height=shape["height"],
+            width=shape["width"],
+            limit=MEASURED,
+            stride=data.get("frame_stride", 1),
+            fps=data.get("fps"),
+            partly=True,
+        )
+        with torch.no_grad(), progress("measuring latents", len(clips)) as bar:
+            for clip in clips:
+                posterior = backbone.encode(to_pixels(clip.frames).to(device))
+                parts.append(ChannelStatistics.of(posterior.mean.cpu(), posterior.logvar.cpu()))
+                bar.update()
+    except ConfigError:
+        return None
+    finally:
+        backbone.cpu()
+    total = sum(parts[1:], parts[0])
+    deviation = total.deviation.where(total.deviation > 0, 1.0)  # a constant channel has no scale
+    mean, std = tuple(total.mean.tolist()), tuple(deviation.tolist())
+    return ChannelFacts(mean, std, f"{total.clips} training clips")
+
+
 def _same_encoder(one: PredictiveVAE, two: PredictiveVAE) -> bool:
     mine, theirs = one.backbone.encoder.state_dict(), two.backbone.encoder.state_dict()
     return mine.keys() == theirs.keys() and all(
@@ -87,12 +128,12 @@ def _same_encoder(one: PredictiveVAE, two: PredictiveVAE) -> bool:
 
 def export_backbone(
     run: Path, folder: Path, *, step: int | None = None, latents: Path | None = None
-) -> int:
-    """Write a run's backbone in its original project's format, and return the checkpoint's step.
+) -> tuple[int, ChannelFacts | None]:
+    """Write a run's backbone in its original project's format; return its step and statistics.
 
     A run of decoder_finetune leaves the encoder as it was, so its latents keep the mean and
     deviation that the folder in ``init`` had for them. ``latents``, a run of extract_latents,
-    supplies measured ones instead.
+    supplies measured ones instead. Without either, they are measured on its training clips.
 
     Raises:
         ConfigError: if its kind of backbone has no format but ours, or ``folder`` is no folder.
@@ -113,6 +154,8 @@ def export_backbone(
         facts = channel_facts(latents, vae=load_vae(run, step=step), run=run)
     elif known.lost_source:
         raise ConfigError(lost_statistics(run, known))
+    elif facts is None:
+        facts = measured_facts(run, load_vae(run, step=step))
     with said_of(str(run)):
         backbone.export(folder, weights)
     if facts is not None and (folder / CONFIG).is_file():
@@ -121,4 +164,4 @@ def export_backbone(
     for path in folder.iterdir():
         if path.is_file():
             apply_umask(path)
-    return found.step
+    return found.step, facts

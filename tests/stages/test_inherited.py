@@ -4,11 +4,16 @@ import json
 import shutil
 from pathlib import Path
 
+import numpy as np
 import pytest
 
 from launchers import cli
 from pvvae.autoencoder import Autoencoder
+from pvvae.data.held_out import held_out_clips
+from pvvae.data.video.pixels import to_pixels
 from pvvae.pretrained.inherited import weight_facts
+from pvvae.pretrained.runs import load_vae
+from pvvae.run.folder import read_config
 from stages import program
 
 MEAN, STD = [-0.5, 0.25, 1.0, -2.0], [0.5, 2.0, 1.5, 0.25]
@@ -65,8 +70,16 @@ def test_a_second_run_exports_them_after_all_sources_are_gone(through):
 
 def test_a_trained_encoder_needs_measured_ones(capsys):
     train("stage=predictive", "run=runs/second", "init=runs/first")
-    assert exported("runs/second") == ([0.0] * 4, [1.0] * 4)
-    assert "latents_mean is 0 and latents_std is 1" in capsys.readouterr().err
+    mean, std = exported("runs/second")
+    assert exported("runs/second", "pretrained") == (mean, std) != (MEAN, STD)
+    data = read_config(Path("runs/second"))["data"]
+    shape = {key: data["buckets"][0][key] for key in ("frames", "height", "width")}
+    x = to_pixels(np.stack([clip.frames for clip in held_out_clips(data["train"], **shape)]))
+    z = load_vae(Path("runs/second")).backbone.encode(x)
+    variance = z.mean.var((0, 2, 3, 4), correction=0) + z.logvar.exp().mean((0, 2, 3, 4))
+    assert mean == pytest.approx(z.mean.mean((0, 2, 3, 4)).tolist(), abs=1e-5)
+    assert std == pytest.approx(variance.sqrt().tolist(), abs=1e-5)
+    assert "latents_std is 1" not in capsys.readouterr().err
     Path("latents.yaml").write_text(
         "{stage: extract_latents, run: latents, vae: runs/second, train: data/held_out, "
         "held_out: null, frames: 5, height: 16, width: 16}"

@@ -390,16 +390,15 @@ def _pretrained(arguments: argparse.Namespace) -> int:
 def _backbone(arguments: argparse.Namespace) -> int:
     """Write a folder for the class that diffusers has for this backbone."""
     from pvvae.pretrained.exported_statistics import export_backbone
-    from pvvae.pretrained.inherited import weight_facts
 
-    step = export_backbone(
+    step, statistics = export_backbone(
         arguments.run, arguments.out, step=arguments.step, latents=arguments.latents
     )
     print(f"{arguments.out}: backbone of {arguments.run} after {step} steps, without its pad")
-    if arguments.latents is None and weight_facts(arguments.run).latents is None:
+    if statistics is None:
         print(
-            f"pvvae: {arguments.out}: latents_mean is 0 and latents_std is 1, because none are "
-            "known for this encoder; run stage extract_latents and pass it as --latents",
+            f"pvvae: {arguments.out}: latents_mean is 0 and latents_std is 1, because its "
+            "training clips cannot be read; run stage extract_latents and pass it as --latents",
             file=sys.stderr,
         )
     arguments.made = "{out}, for pipelines of diffusers"
@@ -442,7 +441,8 @@ def _autoencoder(arguments: argparse.Namespace) -> Autoencoder:
     from pvvae.pretrained.vae_folder import is_published
 
     if not is_published(arguments.run):
-        return Autoencoder.from_run(arguments.run, latents=arguments.latents, step=arguments.step)
+        a = arguments
+        return Autoencoder.from_run(a.run, latents=a.latents, step=a.step, measure=True)
     for option, value in (("--latents", arguments.latents), ("--step", arguments.step)):
         if value is not None:
             raise ConfigError(f"{option}: needs a run, {arguments.run} is a pretrained folder")

@@ -132,7 +132,7 @@ def _write_vae(arguments: argparse.Namespace, folder: Path) -> tuple[str, str]:
 
     run = arguments.run
     step = checkpoint_of(run, arguments.step).step
-    vae = Autoencoder.from_run(run, latents=arguments.latents, step=step)
+    vae = Autoencoder.from_run(run, latents=arguments.latents, step=step, measure=True)
     vae.save_pretrained(folder)
     name_frozen_encoder(vae.config.backbone)
     card = model_card(run, vae.config, repo=arguments.repo, step=step)
