@@ -6,7 +6,7 @@ later frames by its normalised correlation, whose peak is not moved by blurring 
 
 "Displacement explained" is 1 - (error of the points' positions) / (their true displacement), from
 the last observed frame on. The truth scores 1, a frozen frame 0, and wrong motion less than 0. It
-says nothing about sharpness.
+says nothing about sharpness. docs/results/motion-measures has the checks of these scores.
 """
 
 from collections.abc import Sequence

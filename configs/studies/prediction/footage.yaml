@@ -1,6 +1,6 @@
 # The paper's claim about speed, in miniature, on footage as it is. It suits objects that cross the picture smoothly.
 # Run: pvvae study configs/studies/prediction/footage.yaml videos=DIR
-# The recipe is that of box:balls with a lower KL weight.
+# The recipe is that of box:balls with a lower KL weight. docs/results/motion-measures has its evidence, and that for the measures.
 title: "Does prediction make latents easier to learn?"
 folder: runs/studies/prediction/footage
 note: >-

@@ -207,6 +207,21 @@ def test_on_the_balls_the_page_opens_with_the_steps_and_every_seed_counts():
     assert "“Paper's objective” needs 52% fewer steps" in found.opening[0]
 
 
+def test_on_footage_the_page_opens_with_the_share_of_the_steps_and_its_interval():
+    study = ask("size=mini").study
+    needs = {"Paper's objective": 0.6, "Recoded control": 2.0}
+
+    def outcome(arm, seed):
+        luck = 1.0 if arm == study.arm({}) else 1.05 ** (seed - 3)
+        factor = needs.get(arm["latents"], 1.0) * luck
+        curve = [(step, 360 * factor / step) for step in range(125, 1001, 125)]
+        curves = {"tracks": ((0, 9.0), *curve)}
+        return Outcome(arm=arm, seed=seed, values={"tracks": curve[-1][1]}, curves=curves)
+
+    found = analyse(study, [outcome(arm, seed) for arm in study.arms for seed in study.seeds])
+    assert "objective” needs 40% fewer steps (95% interval: 34% to 45%)" in found.opening[0]
+
+
 def test_a_factor_may_name_the_videos_and_the_variables():
     factor = '{latents: {held_out: "{held_out}", camera_motion: "{camera_motion}"}}'
     Path("own.yaml").write_text(f"extends: {STUDY}\nfactors: {{latents: {{Own: {factor}}}}}\n")
