@@ -16,6 +16,7 @@ from pvvae.denoiser.generator import open_generator, split_classes
 from pvvae.errors import ConfigError
 from pvvae.pretrained.box import open_box
 from pvvae.pretrained.denoisers import load_denoiser
+from pvvae.run import run as run_module
 from pvvae.run.folder import read_config
 from tests.stages.flat_project import clips, flat, pack, sample, train
 from tools import make_box
@@ -136,7 +137,7 @@ def test_a_young_average_holds_none_of_the_initial_weights(capsys):
 
 
 def test_a_young_average_of_an_earlier_release_is_named_and_can_be_left_out(capsys, monkeypatch):
-    monkeypatch.setattr("pvvae.run.run._has_clean_average", lambda plain: False)
+    monkeypatch.setattr(run_module, "_has_clean_average", lambda plain: False)
     train("latte", "run=runs/slow", "engine.ema_decay=0.9999")
     capsys.readouterr()
     averaged = sample("--num", 1, run="runs/slow")

@@ -138,6 +138,7 @@ def test_validation_and_test_clips_divide_the_held_out_ones(
     held_out = shards / "train"  # the toy held-out clips are of a single video
     count, taken = (len(ShardIndex.open(folder)) for folder in (held_out, half))
     words = [f"data.held_out={held_out}", f"held_out.clips={count}"]
+    words += [f"data.train={shards}/held_out", "init=null"]  # so that it has seen none of them
     if stage == "latte":
         run_stage("extract_latents", shards, whole, f"run={tmp_path}/z", f"held_out={held_out}")
         words = [f"latents={tmp_path}/z", f"validation_clips={count}"]

@@ -306,10 +306,10 @@ def test_freeing_the_disk_outdates_nothing(tmp_path, monkeypatch, capsys):
         shutil.copytree(folder, tmp_path / folder, ignore=shutil.ignore_patterns(".readers"))
     monkeypatch.chdir(tmp_path)
     before, weights = stored(), Autoencoder.from_run(RUNS).state_dict()
-    assert cli.main([*documented("runs.md", "--unneeded"), "--also=best"]) == 0
+    assert cli.main([*documented("runs.md", "--unneeded"), "--also=best", "--also=keep_steps"]) == 0
     assert "predictive/checkpoints/step_00000001" in capsys.readouterr().out
     assert stored() == before
-    assert cli.main([*documented("runs.md", "--delete"), "--also=best"]) == 0
+    assert cli.main([*documented("runs.md", "--delete"), "--also=best", "--also=keep_steps"]) == 0
     assert stored() < 0.45 * before  # the older checkpoints are half
     jobs = read_pipeline(ROOT / PIPELINE[1], PIPELINE[2:]).jobs
     assert [job.state for job in jobs if job.plain] == ["finished"] * 8
