@@ -124,7 +124,7 @@ browser-core:
 browser: $(READY)
 	@command -v chromium google-chrome >/dev/null || apt-get install -y -qq chromium >/dev/null
 	@$(BIN)/python -c "import playwright" 2>/dev/null || $(BIN)/pip install -q playwright==1.66.1
-	@$(BIN)/pytest -m browser $(PAGES) tests/pvvae/workflows/report/test_in_browser.py
+	@$(BIN)/pytest -m browser $(PAGES) tests/pvvae/report/test_in_browser.py
 
 # Installs the wheel with pip and the newest packages, and runs the overfitting test outside the checkout.
 PYTHONS ?= 3.14 3.15

@@ -30,7 +30,7 @@ setup(
         "pvvae.stored": ["*.json"],
         "launchers.configs": ["**/*.yaml", "**/*.csv", "shipped.txt"],
         "pvvae.pretrained": ["models/*", "models/*/*", "models/*/*/*"],
-        "pvvae.workflows.pages": ["*.css", "*.js"],
+        "pvvae.pages": ["*.css", "*.js"],
         "launchers": ["slurm.sbatch"],
     },
     # The lower bounds are the releases that we test, which locks/ lists.

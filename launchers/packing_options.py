@@ -9,12 +9,12 @@ from typing import TYPE_CHECKING, Any
 from arch.ranges import Count, Length, Number, Pixels, Positive, Share
 from launchers.arguments import folder_here, number
 from pvvae import config as codec
+from pvvae.data.prepare.settings import PackSettings
 from pvvae.errors import ConfigError
-from pvvae.workflows.prepare.settings import PackSettings
 
 if TYPE_CHECKING:
     from launchers.arguments import Parser
-    from pvvae.workflows.prepare.headers import Header
+    from pvvae.data.prepare.headers import Header
 
 # --- Options
 

@@ -14,14 +14,9 @@ from pvvae.denoiser.config import DenoiserTrainingConfig
 from pvvae.denoiser.latte_latents import latte_scale, latte_vae
 from pvvae.denoiser.rollout import check_window, frames_of
 from pvvae.errors import ConfigError
-from pvvae.pretrained.box import located
-from pvvae.pretrained.denoisers import denoiser_config, generator_facts, holds_denoiser
-from pvvae.pretrained.vae_folder import is_published
-from pvvae.pretrained.vae_source import fresh_vae
-from pvvae.run.folder import is_run, run_of
-from pvvae.workflows.plan.cost import cached
-from pvvae.workflows.plan.denoiser_rehearsal import PAPER_GRID, latent_bucket
-from pvvae.workflows.plan.encoding_and_sampling import (
+from pvvae.plan.cost import cached
+from pvvae.plan.denoiser_rehearsal import PAPER_GRID, latent_bucket
+from pvvae.plan.encoding_and_sampling import (
     ItemPlan,
     Part,
     decoding,
@@ -29,8 +24,13 @@ from pvvae.workflows.plan.encoding_and_sampling import (
     encoding,
     prompting,
 )
-from pvvae.workflows.plan.plan import Machines
-from pvvae.workflows.plan.vae_rehearsal import META
+from pvvae.plan.plan import Machines
+from pvvae.plan.vae_rehearsal import META
+from pvvae.pretrained.box import located
+from pvvae.pretrained.denoisers import denoiser_config, generator_facts, holds_denoiser
+from pvvae.pretrained.vae_folder import is_published
+from pvvae.pretrained.vae_source import fresh_vae
+from pvvae.run.folder import is_run, run_of
 from stages import extract_latents, generate, program
 
 MOMENTS, HALF = 2, 2

@@ -190,7 +190,7 @@ class RebuiltFolder:
 
         Returns False if there are none, or if they would replace the scores of earlier videos.
         """
-        from pvvae.workflows.report.tables.formats import csv_table
+        from pvvae.report.tables.formats import csv_table
 
         has_earlier = any(map(Path.is_file, self._targets.values()))
         if not self.rows or (self.is_untouched and has_earlier):

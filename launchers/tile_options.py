@@ -127,7 +127,7 @@ def _can_try(
 ) -> bool:
     """Whether a clip of whole frames fits into the time of a trial, and into memory."""
     from pvvae.autoencoder.long_video import is_worth_a_trial
-    from pvvae.workflows.plan.reconstruction import Cuts, ReconstructionMemory
+    from pvvae.plan.reconstruction import Cuts, ReconstructionMemory
 
     if not is_worth_a_trial(vae.backbone, (frames, *frame)):
         return False

@@ -5,7 +5,7 @@ Begin with ``model.py``, which is the idea of the paper. The networks are in the
 - The method: ``model.py``, ``vae`` (its loss and training step) and ``denoiser`` (diffusion).
 - The training system: ``training`` (the loop), ``engine`` (DeepSpeed), ``distributed``, ``run``
   (run folders and checkpoints), ``config`` and ``metrics``.
-- Data: ``data`` loads clips and stored latents, and ``toy`` draws synthetic videos.
+- Data: ``data`` prepares videos and loads clips and latents, and ``toy`` draws synthetic videos.
 - Using a model: ``pretrained`` finds and loads it, ``autoencoder`` and ``diffusers`` run it, and
   ``latents.py`` reads its stored latents.
 - ``stored`` brings what earlier releases stored into today's form.
@@ -14,8 +14,14 @@ Begin with ``model.py``, which is the idea of the paper. The networks are in the
   writes), ``formats.py`` (version stamps), ``addresses.py`` (URLs), ``accelerator.py`` (CUDA) and
   ``allocation.py`` (the GPUs and the network that a job was given).
 
-Those are the core. ``workflows`` prepares data, plans, evaluates, compares and reports, and
-``runs.py`` reads runs as data frames. The core imports neither.
+Those are the core, which imports none of the following:
+
+- ``plan`` estimates memory, FLOPs and hours.
+- ``evaluate`` scores and times trained models, and ``artefacts`` finds grids, flicker and seams.
+- ``report`` shows runs as a page or a table, in the frame and with the plots of ``pages``.
+- ``study`` compares runs over seeds, and fits scaling laws.
+- ``lab`` has the analyses of latents, the probes and the demo.
+- ``runs.py`` reads runs as data frames.
 """
 
 import sys

@@ -22,7 +22,7 @@ from pvvae.run.folder import is_finished, read_config, read_metrics, runs_below
 if TYPE_CHECKING:
     from polars import DataFrame
 
-    from pvvae.workflows.study.scaling.joint_law import JointLaw
+    from pvvae.study.scaling.joint_law import JointLaw
 
 Row = dict[str, Any]
 
@@ -82,7 +82,7 @@ def fit_scaling_law(
     """
     import numpy as np
 
-    from pvvae.workflows.study.scaling.joint_law import PARAMETERS, fit_joint_law
+    from pvvae.study.scaling.joint_law import PARAMETERS, fit_joint_law
 
     names = {"data": data, "loss": loss} | ({} if size is None else {"size": size})
     columns: dict[str, list[Any]] = {

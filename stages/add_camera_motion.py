@@ -10,13 +10,13 @@ from pvvae.config import check_ranges
 from pvvae.data.clip_shape import ClipShape
 from pvvae.data.held_out import HeldOutClips, held_out_clips
 from pvvae.data.overlap import say_if_validated_on_training
+from pvvae.data.prepare.crop_shards import crop_parts, index_crops, write_crops
 from pvvae.data.random_crops import RandomCrops
 from pvvae.errors import ConfigError
+from pvvae.evaluate.moving_camera import cramped, no_room, with_room
 from pvvae.run.interface import Input, Interface
 from pvvae.run.items import ResumableItems
 from pvvae.run.run import Run, RunConfig
-from pvvae.workflows.evaluate.moving_camera import cramped, no_room, with_room
-from pvvae.workflows.prepare.crop_shards import crop_parts, index_crops, write_crops
 
 
 @Interface(

@@ -10,6 +10,7 @@ from typing import Any
 from arch.ranges import Steps
 from pvvae.data.overlap import say_if_validated_on_training
 from pvvae.errors import ConfigError
+from pvvae.plan.flops import micro_batch_counter, step_planner
 from pvvae.pretrained.inherited import inherited_from
 from pvvae.run.interface import Interface
 from pvvae.vae.config import VAE_INPUTS, VAETrainingConfig
@@ -17,7 +18,6 @@ from pvvae.vae.objective import ObjectiveConfig
 from pvvae.vae.regularized import refuse_latent_losses
 from pvvae.vae.teacher import paired, teacher_facts
 from pvvae.vae.trainer import train
-from pvvae.workflows.plan.flops import micro_batch_counter, step_planner
 
 
 @Interface(

@@ -20,6 +20,7 @@ from pvvae.data.latents.metadata import encoder_digest, open_shard
 from pvvae.data.latents.shards import channel_statistics, shard_path, write_shard, write_statistics
 from pvvae.data.mirroring import is_sided
 from pvvae.data.overlap import say_if_validated_on_training
+from pvvae.data.prepare.recorded_shots import recorded_shots
 from pvvae.data.random_crops import RandomCrops
 from pvvae.data.read_ahead import read_ahead
 from pvvae.data.shards.foreign_index import FOREIGN_INDEX
@@ -31,14 +32,13 @@ from pvvae.denoiser.given_latents import encode_given_alone
 from pvvae.engine import KernelFlags
 from pvvae.errors import ConfigError
 from pvvae.model import PredictiveVAE
+from pvvae.plan.loader import StoredClips
 from pvvae.pretrained.vae_source import EncodedClips
 from pvvae.run.interface import HELD_OUT, TRAIN, Input, Interface
 from pvvae.run.items import ResumableItems
 from pvvae.run.progress import say
 from pvvae.run.quarantine import MOST_UNUSABLE, Quarantine, Unusable
 from pvvae.run.run import Run
-from pvvae.workflows.plan.loader import StoredClips
-from pvvae.workflows.prepare.recorded_shots import recorded_shots
 
 
 @Interface(

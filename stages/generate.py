@@ -40,6 +40,8 @@ from pvvae.denoiser.sampling import Done, Generation, Labels, Prompts, training_
 from pvvae.distributed.micro_batches import check_sharing, check_sp_groups
 from pvvae.engine import KernelFlags, compile_whole, share_clips
 from pvvae.errors import ConfigError, said_of
+from pvvae.evaluate import nearest_clips
+from pvvae.evaluate.nearest_clips import LearnedClips
 from pvvae.files import write_array, write_json
 from pvvae.pretrained.vae_source import check_trained
 from pvvae.run.fingerprints import digest_of
@@ -48,8 +50,6 @@ from pvvae.run.interface import Input, Interface
 from pvvae.run.items import BackgroundWorker, ResumableItems
 from pvvae.run.progress import say
 from pvvae.run.run import Run, RunConfig
-from pvvae.workflows.evaluate import nearest_clips
-from pvvae.workflows.evaluate.nearest_clips import LearnedClips
 
 
 @Interface(

@@ -6,12 +6,12 @@ from typing import Any
 from arch.interface import DiscriminatorConfig
 from arch.ranges import Steps
 from pvvae.data.overlap import say_if_validated_on_training
+from pvvae.plan.flops import micro_batch_counter, step_planner
 from pvvae.pretrained.inherited import inherited_from
 from pvvae.run.interface import Interface
 from pvvae.vae.config import VAE_INPUTS, VAETrainingConfig
 from pvvae.vae.objective import ObjectiveConfig
 from pvvae.vae.trainer import train
-from pvvae.workflows.plan.flops import micro_batch_counter, step_planner
 
 
 @Interface(

@@ -12,10 +12,10 @@ from pvvae.denoiser.config import DenoiserTrainingConfig
 from pvvae.denoiser.trainer import train_denoiser
 from pvvae.engine import EngineConfig
 from pvvae.engine.settings import OptimizerConfig
+from pvvae.plan.flops import micro_batch_counter, step_planner
 from pvvae.pretrained.vae_source import bare_backbone
 from pvvae.run.interface import OPTIONAL_CLIPS, OPTIONAL_WEIGHTS, UNRECORDED, Input, Interface
 from pvvae.run.progress import say
-from pvvae.workflows.plan.flops import micro_batch_counter, step_planner
 
 
 @Interface(

@@ -9,6 +9,20 @@ import numpy as np
 
 from arch.ranges import Count, Pixels, Positive, Range
 from pvvae import distributed
+from pvvae.data.prepare.easy_clips import (
+    LARGER,
+    MOST_CLIPS,
+    MOST_VIDEOS,
+    MovingClip,
+    PickedClips,
+    moving_clips,
+)
+from pvvae.data.prepare.layouts.find import find_any
+from pvvae.data.prepare.pack import pack
+from pvvae.data.prepare.sample_videos import sample_videos
+from pvvae.data.prepare.settings import PackSettings
+from pvvae.data.prepare.sources import FoundSources, Source
+from pvvae.data.prepare.toy_shards import BALLS_FPS
 from pvvae.data.shards.index import PACKED_INDEX
 from pvvae.data.video.crops import crop_resize
 from pvvae.data.video.video import write_video
@@ -17,20 +31,6 @@ from pvvae.run.interface import Input, Interface
 from pvvae.run.progress import say
 from pvvae.run.run import Run, RunConfig
 from pvvae.toy.shapes import BALLS, ball_clips
-from pvvae.workflows.prepare.easy_clips import (
-    LARGER,
-    MOST_CLIPS,
-    MOST_VIDEOS,
-    MovingClip,
-    PickedClips,
-    moving_clips,
-)
-from pvvae.workflows.prepare.layouts.find import find_any
-from pvvae.workflows.prepare.pack import pack
-from pvvae.workflows.prepare.sample_videos import sample_videos
-from pvvae.workflows.prepare.settings import PackSettings
-from pvvae.workflows.prepare.sources import FoundSources, Source
-from pvvae.workflows.prepare.toy_shards import BALLS_FPS
 
 FEWEST = 3
 """The minimum number of clips: two to tell apart in training, and one for validation."""

@@ -5,13 +5,13 @@ from typing import Any
 
 from arch.ranges import Steps
 from pvvae.data.overlap import say_if_validated_on_training
+from pvvae.plan.flops import micro_batch_counter, step_planner
 from pvvae.pretrained.inherited import inherited_from
 from pvvae.run.interface import Interface
 from pvvae.vae.config import VAE_INPUTS, VAETrainingConfig
 from pvvae.vae.objective import ObjectiveConfig
 from pvvae.vae.teacher import teacher_facts
 from pvvae.vae.trainer import train
-from pvvae.workflows.plan.flops import micro_batch_counter, step_planner
 
 
 @Interface(inputs=VAE_INPUTS, output="video_vae", trains=True, clip_section="data")

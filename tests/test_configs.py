@@ -16,7 +16,7 @@ from launchers.tables.reconstruction import ReconstructionTable
 from pvvae import config as codec
 from pvvae.config.codec import SHIPPED_CONFIGS
 from pvvae.pretrained import box as box_module
-from pvvae.workflows.report.tables.paper import ROWS, Kind
+from pvvae.report.tables.paper import ROWS, Kind
 from stages import program
 from tests.support.small_box import small_box
 

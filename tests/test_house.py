@@ -67,7 +67,7 @@ NAME_STAGES = {
     "pvvae/stored/steps.py": "runs of earlier releases",
     "pvvae/data/latents/clip_timing.py": "runs of earlier releases",
     "pvvae/stored/hashes.py": "addresses of earlier releases",
-    "pvvae/workflows/plan/trials/real_steps.py": "benchmarks against earlier releases",
+    "pvvae/plan/trials/real_steps.py": "benchmarks against earlier releases",
 }
 """The files below the stages that may know one by its name, and why."""
 

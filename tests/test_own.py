@@ -5,12 +5,12 @@ from dataclasses import replace
 
 import pytest
 
+from pvvae.plan import FRACTION
+from pvvae.plan.counting import memory_of
+from pvvae.plan.plan import Machines, make_plan
+from pvvae.plan.stage import stage_of
+from pvvae.plan.states import FP32, states
 from pvvae.training.monitoring.gpus import DEVICES, device_named, usable_memory
-from pvvae.workflows.plan import FRACTION
-from pvvae.workflows.plan.counting import memory_of
-from pvvae.workflows.plan.plan import Machines, make_plan
-from pvvae.workflows.plan.stage import stage_of
-from pvvae.workflows.plan.states import FP32, states
 from stages import decoder_finetune, program
 from tests.support.tiny import CONFIGS
 

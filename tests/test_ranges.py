@@ -12,12 +12,12 @@ from arch import ranges, registry
 from launchers.tables.generation import GenerationTable
 from launchers.tables.reconstruction import ReconstructionTable
 from pvvae import config as codec
+from pvvae.data.prepare.settings import PackSettings
 from pvvae.errors import ConfigError
+from pvvae.lab.scenes.scene import SceneSettings
+from pvvae.lab.scenes.shards import SceneSet
 from pvvae.pretrained.vae_folder import AutoencoderConfig
-from pvvae.workflows.lab.scenes.scene import SceneSettings
-from pvvae.workflows.lab.scenes.shards import SceneSet
-from pvvae.workflows.prepare.settings import PackSettings
-from pvvae.workflows.study.spec.study import Study
+from pvvae.study.spec.study import Study
 from stages import program
 
 ROOT = Path(__file__).resolve().parents[1]

@@ -25,7 +25,7 @@ from launchers.pipelines.pipeline import read_pipeline
 from pvvae.pretrained.runs import vae_config
 from pvvae.vae.config import VAETrainingConfig
 from stages import program
-from tests.pvvae.workflows.report.conftest import write_run
+from tests.pvvae.report.conftest import write_run
 from tests.support.documented import PAGES, ROOT, Typed, commands, make_world
 from tests.support.processes import run_python
 
@@ -97,7 +97,7 @@ LOADED = {
     ("plan",): "counts FLOPs of paper size for 15 s; test_plan.py runs it",
     ("dry-run",): "is a process of paper size for 20 s; test_dry_run.py runs it",
     ("doctor",): "judges this machine, right or not; test_doctor.py runs it",
-    ("bench", "vae"): "wants a GPU; tests/launchers/lab/bench runs it",
+    ("bench", "vae"): "wants a GPU; tests/launchers/bench runs it",
     ("export", "vae", "vae_onnx"): "traces networks that stream; tests/pvvae/autoencoder runs it",
     ("export", "runs/own/wan2.2"): "wants Wan's weights; test_export.py runs it",
     ("export", "runs/own/wan2.2_predictive"): "as above",

@@ -14,7 +14,7 @@ def test_the_example_encodes_predicts_and_generates():
     assert [name for name, _ in stated] == ["x", "z", "video"]
     for name, shape in stated:
         assert tuple(names[name].shape) == tuple(map(int, shape.split(",")))
-    assert "pvvae.workflows.lab" not in block
+    assert "pvvae.lab" not in block
     assert ball_scores((names["video"] * 255).round().astype("uint8"))["path_error"] < 2
     x = names["x"]
     for result in (names["reconstruction"], names["prediction"]):

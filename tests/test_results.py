@@ -12,9 +12,9 @@ from scipy import stats
 
 from launchers import cli
 from launchers.studies.request import read
-from pvvae.workflows.study.analysis import analyse, weak_row_warnings
-from pvvae.workflows.study.outcomes import read_outcomes
-from pvvae.workflows.study.runs.gathering import stored_cells
+from pvvae.study.analysis import analyse, weak_row_warnings
+from pvvae.study.outcomes import read_outcomes
+from pvvae.study.runs.gathering import stored_cells
 from tests.support.processes import ROOT
 from tests.support.stored_pages import changes
 

@@ -25,16 +25,16 @@ from pvvae.data.video.video import Frames
 from pvvae.denoiser.config import fresh_denoiser
 from pvvae.denoiser.generator import Generator, open_as_scored
 from pvvae.denoiser.rectified_flow import sample
+from pvvae.evaluate.futures import predicted, repeated
 from pvvae.files import write_json
+from pvvae.lab.demo.pictures import write_rows
 from pvvae.metrics.results import Value
 from pvvae.model import PredictiveVAE
+from pvvae.pages.film import clip_psnr
 from pvvae.pretrained.runs import load_vae, vae_config
 from pvvae.toy.shapes import FRAMES, ball_clips
 from pvvae.toy.tracking import OBSERVED, ball_scores, summarise_scores
 from pvvae.vae.held_out_scores import position_errors
-from pvvae.workflows.evaluate.futures import predicted, repeated
-from pvvae.workflows.lab.demo.pictures import write_rows
-from pvvae.workflows.pages.film import clip_psnr
 
 SEED = 2027
 """The seed of the clips and the noise. No setting was chosen on them."""

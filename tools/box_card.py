@@ -7,11 +7,11 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 from pathlib import Path
 
+from pvvae.data.prepare.sample_videos import BIKES, BUNNY, CARPHONE, CITY
+from pvvae.lab.scenes.pictures import PHOTOGRAPHS
 from pvvae.pretrained.checkpoint_weights import read_network
 from pvvae.pretrained.runs import checkpoint_of
 from pvvae.run.folder import read_config, read_metrics
-from pvvae.workflows.lab.scenes.pictures import PHOTOGRAPHS
-from pvvae.workflows.prepare.sample_videos import BIKES, BUNNY, CARPHONE, CITY
 
 TEMPLATE = Path(__file__).with_suffix(".md")
 NOT_YET = "Not measured yet: `pvvae study configs/studies/box.yaml` measures them."

@@ -18,8 +18,8 @@ from pathlib import Path
 
 from PIL import Image
 
-from pvvae.workflows.prepare.sample_videos import BIKES, BUNNY, CARPHONE, CITY
-from pvvae.workflows.prepare.toy_shards import write_shapes
+from pvvae.data.prepare.sample_videos import BIKES, BUNNY, CARPHONE, CITY
+from pvvae.data.prepare.toy_shards import write_shapes
 
 COPIES = 12
 """Times that real clips are in the training set: 1,584 beside 11,520 scenes."""

@@ -19,13 +19,13 @@ from numpy.typing import NDArray
 from torch import Tensor
 
 from pvvae.data.video.video import Frames, probe, read_video
+from pvvae.evaluate.futures import predicted
 from pvvae.files import write_json
 from pvvae.metrics import tracks
 from pvvae.metrics.fvd import frechet_distance
 from pvvae.metrics.motion import flow_errors, future_flow, motion_features
 from pvvae.pretrained.runs import load_vae
 from pvvae.toy.shapes import Ball
-from pvvae.workflows.evaluate.futures import predicted
 from tools.object_paths import (
     FRAMES,
     SEEN,

@@ -13,12 +13,12 @@ from typing import NamedTuple
 import numpy as np
 from PIL import Image
 
+from pvvae.data.prepare.cutting import ShotFile
+from pvvae.data.prepare.duplicates import SIDE, Thumbnails, ends_and_middle, look, window_step
+from pvvae.data.prepare.records import SourceRecord
+from pvvae.data.prepare.splitting import find_copies
 from pvvae.data.video.crops import resize_short_side
 from pvvae.data.video.video import Frames, iterate_video
-from pvvae.workflows.prepare.cutting import ShotFile
-from pvvae.workflows.prepare.duplicates import SIDE, Thumbnails, ends_and_middle, look, window_step
-from pvvae.workflows.prepare.records import SourceRecord
-from pvvae.workflows.prepare.splitting import find_copies
 
 FPS, CLIP, FOLDS, CRF = 30, 17, 10, 28
 

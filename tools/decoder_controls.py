@@ -18,16 +18,16 @@ from arch.interface import Backbone
 from arch.ranges import Positive, Several
 from arch.registry import register
 from pvvae.data.video.pixels import to_pixels, to_uint8
+from pvvae.evaluate.stage import finish_with_results
 from pvvae.metrics.plugins.interface import MetricConfig, ScoredClip
 from pvvae.metrics.results import Results
 from pvvae.metrics.score_catalog import Better
+from pvvae.pages.film import clip_psnr
 from pvvae.pretrained.runs import load_vae
 from pvvae.run.interface import Input, Interface
 from pvvae.run.run import Run, RunConfig
 from pvvae.toy.shapes import FRAMES, Ball
 from pvvae.toy.tracking import MEDIANS, ball_scores, summarise_scores
-from pvvae.workflows.evaluate.stage import finish_with_results
-from pvvae.workflows.pages.film import clip_psnr
 
 SEED = 2027
 """The seed of the clips, which are the same for every decoder."""

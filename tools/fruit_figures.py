@@ -23,11 +23,11 @@ from pvvae.data.video.pixels import to_pixels, to_uint8
 from pvvae.data.video.video import Frames, read_video
 from pvvae.denoiser.config import fresh_denoiser
 from pvvae.diffusers import PVPipeline
+from pvvae.evaluate.judges import velocities
 from pvvae.files import write_json
+from pvvae.lab.demo.pictures import write_rows
 from pvvae.metrics.motion import SIDE, flow_search, grey_frames
 from pvvae.toy.tracking import summarise_scores
-from pvvae.workflows.evaluate.judges import velocities
-from pvvae.workflows.lab.demo.pictures import write_rows
 
 TABLE = SHIPPED_CONFIGS / "box/fruit/films.csv"
 FRAMES, STRIDE, STORED_PIXELS, PIXELS = 17, 4, 96, 48

@@ -21,9 +21,9 @@ from scipy.spatial.distance import cdist
 
 from pvvae.data.video.video import Frames, read_video
 from pvvae.diffusers import PVPipeline
+from pvvae.evaluate.futures import BLURS, predicted, repeated
 from pvvae.files import write_json
 from pvvae.pretrained.runs import load_vae
-from pvvae.workflows.evaluate.futures import BLURS, predicted, repeated
 from tools.ball_figures import untrained
 
 type Numbers = NDArray[np.float64]

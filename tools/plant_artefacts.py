@@ -17,13 +17,13 @@ from pathlib import Path
 import cv2
 import numpy as np
 
+from pvvae.artefacts.findings import ClipArtefacts
+from pvvae.artefacts.stills import drift
+from pvvae.artefacts.watcher import watched
+from pvvae.data.prepare.sample_videos import sample_videos
 from pvvae.data.video.crops import resize_to_cover
 from pvvae.data.video.video import Frames, iterate_video
 from pvvae.metrics.periodicity import Floats
-from pvvae.workflows.artefacts.findings import ClipArtefacts
-from pvvae.workflows.artefacts.stills import drift
-from pvvae.workflows.artefacts.watcher import watched
-from pvvae.workflows.prepare.sample_videos import sample_videos
 
 LEVELS, FRAMES = 2.0, 17
 Draws = np.random.Generator

@@ -12,14 +12,14 @@ from pathlib import Path
 import numpy as np
 import torch
 
+from pvvae.data.prepare.sample_videos import BUNNY, CITY
 from pvvae.data.video.crops import MIN_SCALE, Crop, write_between
 from pvvae.data.video.video import Frames, read_video
+from pvvae.evaluate.futures import predicted, repeated
+from pvvae.lab.demo.clips import FRAMES, OBSERVED
+from pvvae.lab.demo.pictures import write_rows
 from pvvae.pretrained.runs import load_vae
 from pvvae.pretrained.vae_source import fresh_vae
-from pvvae.workflows.evaluate.futures import predicted, repeated
-from pvvae.workflows.lab.demo.clips import FRAMES, OBSERVED
-from pvvae.workflows.lab.demo.pictures import write_rows
-from pvvae.workflows.prepare.sample_videos import BUNNY, CITY
 
 PREDICTED = f"The VAE sees {OBSERVED} frames, then predicts (amber bar)"
 SIDE = 32

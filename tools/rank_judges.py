@@ -13,17 +13,17 @@ import numpy as np
 import torch
 
 from pvvae.data.video.video import Frames
-from pvvae.metrics.fvd import FVD
-from pvvae.metrics.i3d import SIDE
-from pvvae.metrics.results import Value
-from pvvae.workflows.evaluate.clip_set import evaluation_clips
-from pvvae.workflows.evaluate.judges import (
+from pvvae.evaluate.clip_set import evaluation_clips
+from pvvae.evaluate.judges import (
     MOTION,
     Judges,
     distance,
     steadiness_and_speed,
     velocities,
 )
+from pvvae.metrics.fvd import FVD
+from pvvae.metrics.i3d import SIDE
+from pvvae.metrics.results import Value
 
 BLUR = 1 / 64
 """Standard deviation of the blur, as a share of the frame's height."""

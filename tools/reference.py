@@ -29,7 +29,7 @@ from launchers.pipelines.pipeline import PipelineFile
 from launchers.shipped_configs import config_named
 from launchers.tables.generation import GenerationTable
 from launchers.tables.reconstruction import ReconstructionTable
-from pvvae.workflows.study.spec.study import Study
+from pvvae.study.spec.study import Study
 from stages import program
 
 FILE = Path(__file__).resolve().parents[1] / "docs" / "reference.md"

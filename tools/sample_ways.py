@@ -7,10 +7,10 @@ asked of clips that were drawn, to say how far the answer can be trusted.
 import numpy as np
 
 from pvvae.data.video.video import Frames
+from pvvae.lab.demo.networks import cast_of, generated
 from pvvae.pretrained.box import open_box
 from pvvae.toy.shapes import CLASSES, draw
 from pvvae.toy.tracking import course_of
-from pvvae.workflows.lab.demo.networks import cast_of, generated
 
 SAMPLES = 160
 """Twenty of each class of the box, five of which are ways."""

@@ -25,7 +25,7 @@ from dataclasses import asdict, dataclass
 from pathlib import Path
 from typing import IO
 
-from launchers.lab.bench.training.toy_data import VIDEOS, make_shards
+from launchers.bench.training.toy_data import VIDEOS, make_shards
 from pvvae.run.folder import checkpoint_folders, is_finished, step_of_folder
 from tools.killing import PATIENCE, BrokenRunError, partials, slay, until
 

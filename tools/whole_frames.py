@@ -12,12 +12,12 @@ from torch import Tensor
 from arch.ranges import Pixels
 from pvvae.autoencoder import Autoencoder
 from pvvae.data.video.pixels import to_pixels, to_uint8
+from pvvae.evaluate.stage import EvaluationConfig, finish_with_results
 from pvvae.metrics.results import Results, Value
 from pvvae.model import PredictiveVAE
+from pvvae.pages.film import clip_psnr
 from pvvae.run.interface import Input, Interface
 from pvvae.run.run import Run
-from pvvae.workflows.evaluate.stage import EvaluationConfig, finish_with_results
-from pvvae.workflows.pages.film import clip_psnr
 
 FRAMES = 17
 

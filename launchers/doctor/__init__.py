@@ -10,6 +10,6 @@ memory and limits), ``file_system.py`` (the run folder), ``devices.py`` (driver 
 ``config_requirements.py`` (what one stage needs). ``install_kernels.py`` installs flash-attn and
 xformers.
 
-The longer checks of ``--accelerator`` are in ``launchers/lab/gpu_checks``, and ``--bundle`` is in
+The longer checks of ``--accelerator`` are in ``launchers/gpu_checks``, and ``--bundle`` is in
 ``launchers/status/bundle.py``.
 """

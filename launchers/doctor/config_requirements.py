@@ -16,14 +16,14 @@ from pvvae.config import encode
 from pvvae.denoiser.config import DenoiserTrainingConfig
 from pvvae.engine import check_precision
 from pvvae.errors import ConfigError
+from pvvae.evaluate.stage import EvaluationConfig
 from pvvae.metrics.weight_catalog import I3D_KINETICS, LPIPS_ALEX, LPIPS_VGG
+from pvvae.plan.cost import training_cost
+from pvvae.plan.plan import Machines
 from pvvae.pretrained.vae_source import EncodedClips
 from pvvae.run.run import RunConfig
 from pvvae.training.monitoring.gpus import DEVICES, Device
 from pvvae.vae.config import VAETrainingConfig
-from pvvae.workflows.evaluate.stage import EvaluationConfig
-from pvvae.workflows.plan.cost import training_cost
-from pvvae.workflows.plan.plan import Machines
 
 JOB_ENDS = "SLURM_JOB_END_TIME"
 """Slurm's variable with the end of the job's time limit, in seconds since 1970."""

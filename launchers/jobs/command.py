@@ -94,7 +94,7 @@ class StageCommand:
         most = check_machines(processes=self.processes, hostfile=self.hostfile)
         if self.processes is not None or self.hostfile is not None:
             return most
-        from pvvae.workflows.plan.stage import check_shares
+        from pvvae.plan.stage import check_shares
 
         for number in range(most, 1, -1):
             with contextlib.suppress(ConfigError):

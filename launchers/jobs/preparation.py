@@ -13,17 +13,17 @@ from launchers.packing_options import PIXELS_PER_HOUR
 from launchers.recipe import prepared
 from launchers.recipe.balls import ball_set
 from launchers.recipe.prepared import list_sources
+from pvvae.data.prepare.cutting import LONGEST
+from pvvae.data.prepare.folder import UNFINISHED
+from pvvae.data.prepare.forecast import VIDEO_MARGIN, Forecast
+from pvvae.data.prepare.headers import Header, read_headers
+from pvvae.data.prepare.settings import PackSettings
+from pvvae.data.prepare.sources import FoundSources
 from pvvae.data.shards.index import PACKED_INDEX, RECORDS, ShardIndex
 from pvvae.data.shards.samples import lost_side_files
 from pvvae.errors import ConfigError
+from pvvae.plan.loader import StoredClips
 from pvvae.toy.shapes import BALLS
-from pvvae.workflows.plan.loader import StoredClips
-from pvvae.workflows.prepare.cutting import LONGEST
-from pvvae.workflows.prepare.folder import UNFINISHED
-from pvvae.workflows.prepare.forecast import VIDEO_MARGIN, Forecast
-from pvvae.workflows.prepare.headers import Header, read_headers
-from pvvae.workflows.prepare.settings import PackSettings
-from pvvae.workflows.prepare.sources import FoundSources
 
 SAMPLE = 32
 """The number of sources sampled for their headers. Ours: a second or two for any data set."""

@@ -8,8 +8,8 @@ from collections.abc import Sequence
 
 from launchers.jobs.command import Command, ConsoleCommand
 from launchers.recipe.prepared import list_sources
+from pvvae.data.prepare.sources import Fault
 from pvvae.errors import ConfigError, quoted
-from pvvae.workflows.prepare.sources import Fault
 
 SKIP_VARIABLE = "prepare.skip_unreadable"
 

@@ -27,18 +27,18 @@ from pvvae.config.overrides import dotted
 from pvvae.denoiser.config import DenoiserTrainingConfig
 from pvvae.distributed import visible_cores
 from pvvae.errors import ConfigError, one_line
+from pvvae.plan import FRACTION
+from pvvae.plan.cost import Cost, training_cost
+from pvvae.plan.loader import Cpus, StoredClips, waiting_share
+from pvvae.plan.measured import device_in, measured_step
+from pvvae.plan.plan import Machines
+from pvvae.plan.stage import check_shares
+from pvvae.plan.table import GIB, columns
 from pvvae.run.declarations import interface_of
 from pvvae.run.folder import checkpoint_folders
 from pvvae.run.interface import NETWORKS
 from pvvae.training.monitoring.gpus import DEVICES, Device
 from pvvae.vae.config import VAETrainingConfig
-from pvvae.workflows.plan import FRACTION
-from pvvae.workflows.plan.cost import Cost, training_cost
-from pvvae.workflows.plan.loader import Cpus, StoredClips, waiting_share
-from pvvae.workflows.plan.measured import device_in, measured_step
-from pvvae.workflows.plan.plan import Machines
-from pvvae.workflows.plan.stage import check_shares
-from pvvae.workflows.plan.table import GIB, columns
 from stages import program
 
 # --- Estimates

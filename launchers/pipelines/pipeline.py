@@ -57,7 +57,7 @@ from pvvae.run.processes import STOPPED
 from pvvae.run.progress import LOG, PLACE, log_line
 from pvvae.run.resume import forbidden_changes
 from pvvae.stored import begun
-from pvvae.workflows.study.runs.journal import JOURNAL, Attempt, Journal
+from pvvae.study.runs.journal import JOURNAL, Attempt, Journal
 from stages import program
 
 

@@ -36,8 +36,10 @@ from pvvae.addresses import is_remote
 from pvvae.data.latents.clip_timing import first_windows_note
 from pvvae.data.shards.index import ShardIndex
 from pvvae.errors import ConfigError, one_line, said_of
+from pvvae.evaluate.judges import MOTION
 from pvvae.metrics import weight_catalog
 from pvvae.metrics.weight_loading import load
+from pvvae.plan.loader import TOLERATED
 from pvvae.pretrained import hub_cache
 from pvvae.pretrained.box import HUB, located
 from pvvae.pretrained.text_encoder import fetch_encoder
@@ -49,8 +51,6 @@ from pvvae.run.outdated import NEEDLESS_LATER
 from pvvae.run.resume import check_latents_current
 from pvvae.training.monitoring.gpus import DEVICES, usable_memory
 from pvvae.vae.config import VAETrainingConfig
-from pvvae.workflows.evaluate.judges import MOTION
-from pvvae.workflows.plan.loader import TOLERATED
 
 # --- Models on the hub
 

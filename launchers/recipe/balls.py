@@ -11,10 +11,10 @@ from launchers.recipe.clip_keys import CLIPS_OF, clip_resolutions, in_words, res
 from launchers.recipe.keys import Stage, keys_for
 from launchers.recipe.own_data import OwnData
 from pvvae.config.overrides import dotted
+from pvvae.data.prepare.toy_shards import BALLS_TAR, BallSet
 from pvvae.data.shards.index import PACKED_INDEX
 from pvvae.errors import ConfigError, quoted
 from pvvae.toy.shapes import BALLS, FRAMES
-from pvvae.workflows.prepare.toy_shards import BALLS_TAR, BallSet
 
 TOY = "toy:"
 LABEL = "balls"

@@ -15,10 +15,10 @@ from numpy.typing import NDArray
 from launchers import cli
 from launchers.recipe.prepared import list_sources, prepared_elsewhere
 from pvvae.addresses import is_remote
+from pvvae.data.prepare.headers import read_headers
+from pvvae.data.prepare.settings import PackSettings
 from pvvae.data.shards.index import PACKED_INDEX, ShardIndex
 from pvvae.errors import ConfigError
-from pvvae.workflows.prepare.headers import read_headers
-from pvvae.workflows.prepare.settings import PackSettings
 
 SAMPLE = 256
 """Sources whose headers are read. Ours: this takes two seconds, and estimates a share within 6

@@ -15,8 +15,8 @@ from pvvae.data.shards.index import PACKED_INDEX, ShardIndex
 from pvvae.data.windows import Windows, count_clips
 from pvvae.denoiser.config import DenoiserTrainingConfig
 from pvvae.errors import ConfigError
+from pvvae.plan.loader import StoredClips
 from pvvae.vae.config import VAETrainingConfig
-from pvvae.workflows.plan.loader import StoredClips
 from stages import extract_latents
 
 DENOISER_PASSES = 300

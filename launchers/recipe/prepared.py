@@ -19,17 +19,17 @@ from launchers.packing_options import chosen_clips
 from pvvae import __version__, formats
 from pvvae.config import differences
 from pvvae.config.reading import read_object
+from pvvae.data.prepare.headers import content_key, read_headers
+from pvvae.data.prepare.layouts.find import find_any
+from pvvae.data.prepare.records import plain_key
+from pvvae.data.prepare.settings import ENCODING, PackSettings
+from pvvae.data.prepare.sources import Fault, FoundSources, Member, Source
 from pvvae.data.shards.index import PACKED_INDEX, RECORDS
 from pvvae.data.shards.samples import has_captions, load_contents, read_index
 from pvvae.data.shards.tars import Extent
 from pvvae.errors import ConfigError
 from pvvae.files import write_json, write_text
 from pvvae.metrics.weight_catalog import default_cache
-from pvvae.workflows.prepare.headers import content_key, read_headers
-from pvvae.workflows.prepare.layouts.find import find_any
-from pvvae.workflows.prepare.records import plain_key
-from pvvae.workflows.prepare.settings import ENCODING, PackSettings
-from pvvae.workflows.prepare.sources import Fault, FoundSources, Member, Source
 
 # --- Listing sources
 

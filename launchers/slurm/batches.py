@@ -40,8 +40,8 @@ from pvvae.accelerator import GIVEN
 from pvvae.config import apply_values, read_yaml
 from pvvae.errors import ConfigError, one_line
 from pvvae.files import write_text
+from pvvae.plan.cost import Cost
 from pvvae.run.fingerprints import digest_of
-from pvvae.workflows.plan.cost import Cost
 
 DOCTOR = "doctor"
 """The key of ``slurm:`` that says whether a job checks its nodes first. sbatch never sees it."""

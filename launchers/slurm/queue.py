@@ -16,7 +16,7 @@ from pvvae.config.reading import read_json, read_text
 from pvvae.errors import ConfigError, one_line
 from pvvae.files import names_in, write_text
 from pvvae.run.resume import is_longer
-from pvvae.workflows.study.outcomes import is_any_complete
+from pvvae.study.outcomes import is_any_complete
 
 DESK = ".slurm"
 """The folder in a run that holds its Slurm job's id, its hosts and any request to stop."""

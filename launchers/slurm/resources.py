@@ -21,8 +21,8 @@ from launchers.slurm.nodes import COUNT, PROCESSES, gpus_per_node, most_processe
 from pvvae import config as codec
 from pvvae.distributed import visible_cores
 from pvvae.errors import ConfigError
+from pvvae.plan.loader import Cpus
 from pvvae.run.declarations import interface_of
-from pvvae.workflows.plan.loader import Cpus
 
 Options = Mapping[str, Any]
 

@@ -6,5 +6,5 @@ lists. ``bundle.py`` collects versions, configs and logs for ``pvvae doctor --bu
 secrets.
 
 The states of Slurm's jobs come from ``launchers/slurm/standing.py``. HTML reports are in
-``pvvae/workflows/report``.
+``pvvae/report``.
 """

@@ -24,8 +24,8 @@ from pvvae.run.folder import NewestMetrics, is_finished, read_config, runs_below
 from pvvae.run.locks import lock
 from pvvae.run.outdated import why_outdated
 from pvvae.run.progress import PROGRESS_FILE, ItemProgress
-from pvvae.workflows.study.outcomes import is_any_complete
-from pvvae.workflows.study.runs.journal import JOURNAL, Attempt, Journal
+from pvvae.study.outcomes import is_any_complete
+from pvvae.study.runs.journal import JOURNAL, Attempt, Journal
 
 ReadConfig = Callable[[Path], dict[str, Any]]
 KEYS = re.compile(r"^(stage|steps): (\w+)$", re.MULTILINE)

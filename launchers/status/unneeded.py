@@ -45,7 +45,7 @@ from pvvae.run.inputs import inputs_of
 from pvvae.run.optimizer_states import PARTS, optimizer_bytes, remove_optimizer
 from pvvae.run.processes import lock_folder
 from pvvae.run.readers import content_of, is_borrowed, readers_of
-from pvvae.workflows.study.runs.staleness import A_RUN
+from pvvae.study.runs.staleness import A_RUN
 
 LOSSES = {
     "replaced": "Replaced runs. Their models are lost, and earlier settings train them again.",

@@ -11,5 +11,5 @@ relative values and FLOP budgets, and ``equal_costs.py`` adds budgets of steps, 
 ``attempt.py`` makes one attempt at a run, locally or as a task of a Slurm array. ``show.py``
 describes the plan, estimates the remaining time, and counts training FLOPs.
 
-The format of a study's file, its statistics and its page are in ``pvvae/workflows/study``.
+The format of a study's file, its statistics and its page are in ``pvvae/study``.
 """

@@ -24,12 +24,12 @@ from pvvae.errors import ConfigError
 from pvvae.files import names_in, write_text
 from pvvae.run.folder import is_finished
 from pvvae.run.processes import STOP_FILE_VARIABLE, STOPPED
-from pvvae.workflows.study.outcomes import is_complete, mark_complete
-from pvvae.workflows.study.runs.journal import Attempt, Journal
-from pvvae.workflows.study.runs.rate_choice import DIVERGED, choose
-from pvvae.workflows.study.spec.entries import referred
-from pvvae.workflows.study.spec.expansion import Task
-from pvvae.workflows.study.spec.variations import RATE, Sweep
+from pvvae.study.outcomes import is_complete, mark_complete
+from pvvae.study.runs.journal import Attempt, Journal
+from pvvae.study.runs.rate_choice import DIVERGED, choose
+from pvvae.study.spec.entries import referred
+from pvvae.study.spec.expansion import Task
+from pvvae.study.spec.variations import RATE, Sweep
 
 # --- On this machine
 

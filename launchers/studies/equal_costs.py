@@ -9,10 +9,10 @@ from typing import Any
 from launchers.studies.resolver import SECONDS, CellSets, Resolver
 from pvvae.errors import ConfigError
 from pvvae.run.folder import training_seconds
-from pvvae.workflows.study.outcomes import Arm
-from pvvae.workflows.study.runs.gathering import is_done
-from pvvae.workflows.study.runs.network_facts import facts_of
-from pvvae.workflows.study.spec.entries import (
+from pvvae.study.outcomes import Arm
+from pvvae.study.runs.gathering import is_done
+from pvvae.study.runs.network_facts import facts_of
+from pvvae.study.spec.entries import (
     Answer,
     MeasureEntry,
     Sets,
@@ -20,9 +20,9 @@ from pvvae.workflows.study.spec.entries import (
     references,
     referred,
 )
-from pvvae.workflows.study.spec.expansion import Task, expand
-from pvvae.workflows.study.spec.study import Study
-from pvvae.workflows.study.spec.variations import SEED, at_length, near_width, width_of
+from pvvae.study.spec.expansion import Task, expand
+from pvvae.study.spec.study import Study
+from pvvae.study.spec.variations import SEED, at_length, near_width, width_of
 
 # --- Equal parameters
 

@@ -8,10 +8,10 @@ from collections.abc import Mapping
 from dataclasses import replace
 
 from pvvae.metrics.score_catalog import Better
-from pvvae.workflows.study.spec.entries import MeasureEntry, Sets, references
-from pvvae.workflows.study.spec.removal import is_users
-from pvvae.workflows.study.spec.sections import MergedStudy
-from pvvae.workflows.study.spec.study import DeclaredStudy
+from pvvae.study.spec.entries import MeasureEntry, Sets, references
+from pvvae.study.spec.removal import is_users
+from pvvae.study.spec.sections import MergedStudy
+from pvvae.study.spec.study import DeclaredStudy
 
 SAMPLES = 1024
 """Samples that are scored. Ours: as in the study of prediction on balls."""

@@ -14,8 +14,8 @@ from launchers.studies.request import StudyRequest
 from pvvae.config.overrides import write_override
 from pvvae.errors import ConfigError
 from pvvae.run.declarations import interface_of
-from pvvae.workflows.study.runs.gathering import is_done
-from pvvae.workflows.study.spec.expansion import Task
+from pvvae.study.runs.gathering import is_done
+from pvvae.study.spec.expansion import Task
 from stages import program
 
 

@@ -19,14 +19,14 @@ from launchers.studies.subsets import training_videos
 from pvvae import config as codec
 from pvvae.engine.settings import OptimizerConfig
 from pvvae.errors import ConfigError, said_of
-from pvvae.workflows.study.outcomes import Outcome
-from pvvae.workflows.study.scaling.joint_law_analysis import (
+from pvvae.study.outcomes import Outcome
+from pvvae.study.scaling.joint_law_analysis import (
     analyse_law,
     forecast_path,
     make_forecast,
     write_forecast,
 )
-from pvvae.workflows.study.spec.entries import (
+from pvvae.study.spec.entries import (
     CONFIG,
     LawEntry,
     MeasureEntry,
@@ -34,8 +34,8 @@ from pvvae.workflows.study.spec.entries import (
     StageEntry,
     fractions,
 )
-from pvvae.workflows.study.spec.expansion import Trial
-from pvvae.workflows.study.spec.law_study import (
+from pvvae.study.spec.expansion import Trial
+from pvvae.study.spec.law_study import (
     BRANCH,
     LOSS,
     MODEL,
@@ -50,8 +50,8 @@ from pvvae.workflows.study.spec.law_study import (
     ModelSize,
     network_key,
 )
-from pvvae.workflows.study.spec.study import Study
-from pvvae.workflows.study.spec.variations import built_width, near_width, width_of
+from pvvae.study.spec.study import Study
+from pvvae.study.spec.variations import built_width, near_width, width_of
 
 
 def _measure(value: str, label: str, fallback: str | None = None) -> MeasureEntry:

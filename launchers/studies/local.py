@@ -15,10 +15,10 @@ from pvvae.errors import ConfigError
 from pvvae.files import NOTHING
 from pvvae.run.processes import lock_folder
 from pvvae.run.signals import saving_at_signals
-from pvvae.workflows.study.runs.gathering import settle
-from pvvae.workflows.study.runs.journal import Attempt
-from pvvae.workflows.study.runs.rate_choice import DIVERGED, choose, stored_choice
-from pvvae.workflows.study.spec.expansion import Task, Trial
+from pvvae.study.runs.gathering import settle
+from pvvae.study.runs.journal import Attempt
+from pvvae.study.runs.rate_choice import DIVERGED, choose, stored_choice
+from pvvae.study.spec.expansion import Task, Trial
 
 
 def run_study(asked: StudyRequest, *, at_once: int, processes: int) -> int:

@@ -17,10 +17,10 @@ from pvvae.config.codec import SHIPPED_CONFIGS, find_config, shipped_name
 from pvvae.config.layers import config_files
 from pvvae.config.overrides import dotted
 from pvvae.errors import ConfigError, prefixed, quoted
-from pvvae.workflows.study.spec.entries import ClaimEntry, MeasureEntry, Sets, references
-from pvvae.workflows.study.spec.removal import is_users, without_measures, without_sweeps
-from pvvae.workflows.study.spec.sections import MergedStudy
-from pvvae.workflows.study.spec.study import DeclaredStudy, with_rows
+from pvvae.study.spec.entries import ClaimEntry, MeasureEntry, Sets, references
+from pvvae.study.spec.removal import is_users, without_measures, without_sweeps
+from pvvae.study.spec.sections import MergedStudy
+from pvvae.study.spec.study import DeclaredStudy, with_rows
 from stages import program
 
 FACTOR = "backbone"

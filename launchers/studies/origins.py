@@ -16,11 +16,11 @@ from pvvae.config.layers import (
 )
 from pvvae.config.overrides import dotted, write_override
 from pvvae.errors import ConfigError
-from pvvae.workflows.study.outcomes import Arm, arm_name
-from pvvae.workflows.study.spec.entries import BASELINE, FLOPS, RATE_OF, Sets
-from pvvae.workflows.study.spec.sections import MergedStudy
-from pvvae.workflows.study.spec.study import Study
-from pvvae.workflows.study.spec.variations import RATE
+from pvvae.study.outcomes import Arm, arm_name
+from pvvae.study.spec.entries import BASELINE, FLOPS, RATE_OF, Sets
+from pvvae.study.spec.sections import MergedStudy
+from pvvae.study.spec.study import Study
+from pvvae.study.spec.variations import RATE
 from stages import program
 
 

@@ -33,6 +33,7 @@ from pvvae.data.latents.clip_timing import comparable_sets
 from pvvae.errors import ConfigError
 from pvvae.files import write_json
 from pvvae.metrics.score_catalog import PLUGIN_PREFIX
+from pvvae.plan.measured import is_option
 from pvvae.run.completeness import lost_weights
 from pvvae.run.data_seen import value_at
 from pvvae.run.declarations import PROVENANCE, interface_of, read_provenance
@@ -41,17 +42,16 @@ from pvvae.run.outdated import changes_under
 from pvvae.run.resume import bound
 from pvvae.stored import begun
 from pvvae.stored.runs import MIGRATED
-from pvvae.workflows.plan.measured import is_option
-from pvvae.workflows.study.outcomes import OUTCOMES, Arm, read_outcomes
-from pvvae.workflows.study.runs.journal import Journal
-from pvvae.workflows.study.runs.network_facts import (
+from pvvae.study.outcomes import OUTCOMES, Arm, read_outcomes
+from pvvae.study.runs.journal import Journal
+from pvvae.study.runs.network_facts import (
     uncounted_networks,
     unequal_compression,
     unequal_parameters,
 )
-from pvvae.workflows.study.runs.rate_choice import stored_choice
-from pvvae.workflows.study.spec.entries import CONFIG, referred
-from pvvae.workflows.study.spec.expansion import (
+from pvvae.study.runs.rate_choice import stored_choice
+from pvvae.study.spec.entries import CONFIG, referred
+from pvvae.study.spec.expansion import (
     RUNS,
     Expansion,
     Task,
@@ -59,11 +59,11 @@ from pvvae.workflows.study.spec.expansion import (
     expand,
     without_assumed,
 )
-from pvvae.workflows.study.spec.law_study import LawStudy
-from pvvae.workflows.study.spec.removal import without_nulls, without_removed
-from pvvae.workflows.study.spec.sections import Conditions, merge_study
-from pvvae.workflows.study.spec.study import Study, decode_study
-from pvvae.workflows.study.spec.variations import RATE, SWEEP, with_sweep_stages
+from pvvae.study.spec.law_study import LawStudy
+from pvvae.study.spec.removal import without_nulls, without_removed
+from pvvae.study.spec.sections import Conditions, merge_study
+from pvvae.study.spec.study import Study, decode_study
+from pvvae.study.spec.variations import RATE, SWEEP, with_sweep_stages
 
 
 class PipelineRuns:

@@ -22,8 +22,8 @@ from pvvae.run.declarations import declared_inputs, interface_of
 from pvvae.run.fingerprints import fingerprint
 from pvvae.run.interface import NETWORKS
 from pvvae.stored.hashes import as_in_budgets, without_added_defaults
-from pvvae.workflows.study.outcomes import Arm, arm_name
-from pvvae.workflows.study.spec.entries import (
+from pvvae.study.outcomes import Arm, arm_name
+from pvvae.study.spec.entries import (
     BASELINE,
     CONFIG,
     FLOPS,
@@ -33,9 +33,9 @@ from pvvae.workflows.study.spec.entries import (
     budget_of,
     references,
 )
-from pvvae.workflows.study.spec.expansion import ASSUMED
-from pvvae.workflows.study.spec.study import Study
-from pvvae.workflows.study.spec.variations import (
+from pvvae.study.spec.expansion import ASSUMED
+from pvvae.study.spec.study import Study
+from pvvae.study.spec.variations import (
     at_length,
     near_width,
     validation_interval,
@@ -340,9 +340,9 @@ class CellSets:
     def _flops(self, arm: Arm, stage: str, sets: Sets) -> float:
         """FLOPs of all steps of a stage with these overrides."""
         from launchers.planned_items import coming_latents
-        from pvvae.workflows.plan.compute import micro_batch_flops, optimizer_flops, step_flops
-        from pvvae.workflows.plan.cost import cached
-        from pvvae.workflows.plan.stage import stage_of
+        from pvvae.plan.compute import micro_batch_flops, optimizer_flops, step_flops
+        from pvvae.plan.cost import cached
+        from pvvae.plan.stage import stage_of
         from stages import program
 
         plain = self._resolver.whole(stage, sets)

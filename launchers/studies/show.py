@@ -19,16 +19,16 @@ from pvvae.config.layers import Change
 from pvvae.config.reading import read_object
 from pvvae.errors import ConfigError, one_line, quoted
 from pvvae.files import write_json
+from pvvae.plan.table import columns
 from pvvae.run.declarations import interface_of
 from pvvae.run.interface import NETWORKS
-from pvvae.workflows.plan.table import columns
-from pvvae.workflows.study.outcomes import arm_name
-from pvvae.workflows.study.runs.gathering import is_done
-from pvvae.workflows.study.runs.network_facts import facts_of, row_facts, vae_run
-from pvvae.workflows.study.runs.staleness import why_another
-from pvvae.workflows.study.spec.expansion import Task, Trial
-from pvvae.workflows.study.spec.law_study import network_key
-from pvvae.workflows.study.spec.variations import RATE
+from pvvae.study.outcomes import arm_name
+from pvvae.study.runs.gathering import is_done
+from pvvae.study.runs.network_facts import facts_of, row_facts, vae_run
+from pvvae.study.runs.staleness import why_another
+from pvvae.study.spec.expansion import Task, Trial
+from pvvae.study.spec.law_study import network_key
+from pvvae.study.spec.variations import RATE
 
 # --- Training FLOPs
 
@@ -72,7 +72,7 @@ def flops_of(task: Task, *, count_optimizer: bool = False) -> float:
     """
     if (output := interface_of(task.plain).output) not in NETWORKS:
         return 0.0
-    from pvvae.workflows.plan.compute import total_flops
+    from pvvae.plan.compute import total_flops
     from stages import program
 
     _, config = program.load(task.folder / "config.yaml", ())

@@ -18,9 +18,9 @@ from launchers.studies.resolver import BY_FRACTION, COUNT, SUBSET_COMMAND
 from pvvae.data.shards.index import ShardIndex
 from pvvae.data.shards.subset import parse_fraction
 from pvvae.errors import ConfigError, quoted
-from pvvae.workflows.study.scaling.power_law_analysis import FEWEST
-from pvvae.workflows.study.spec.entries import Sets
-from pvvae.workflows.study.spec.study import DeclaredStudy, Study, with_rows
+from pvvae.study.scaling.power_law_analysis import FEWEST
+from pvvae.study.spec.entries import Sets
+from pvvae.study.spec.study import DeclaredStudy, Study, with_rows
 
 SUBSETS, FORECAST, LATTE_VIDEOS = "subsets", "forecast", "latte_videos"
 """Variables that a study of subsets may declare."""

@@ -36,13 +36,13 @@ from pvvae.data.shards.index import ShardIndex
 from pvvae.data.video.crops import ENLARGEMENT
 from pvvae.errors import ConfigError, prefixed, quoted
 from pvvae.run.folder import read_config
+from pvvae.study.outcomes import MARK, Arm, arm_name
+from pvvae.study.spec.entries import CONFIG, FLOPS, RATE_OF, Sets, StageEntry
+from pvvae.study.spec.expansion import Task
+from pvvae.study.spec.removal import without_nulls, without_removed
+from pvvae.study.spec.sections import Conditions, MergedStudy, merge_study
+from pvvae.study.spec.study import DeclaredStudy, Study, decode_study
 from pvvae.toy.shapes import BALLS
-from pvvae.workflows.study.outcomes import MARK, Arm, arm_name
-from pvvae.workflows.study.spec.entries import CONFIG, FLOPS, RATE_OF, Sets, StageEntry
-from pvvae.workflows.study.spec.expansion import Task
-from pvvae.workflows.study.spec.removal import without_nulls, without_removed
-from pvvae.workflows.study.spec.sections import Conditions, MergedStudy, merge_study
-from pvvae.workflows.study.spec.study import DeclaredStudy, Study, decode_study
 from stages import program
 
 # --- Telling the study's own keys from those of its stages

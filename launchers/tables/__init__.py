@@ -7,5 +7,5 @@ the runs of Table 1, and ``reconstruction.py`` those of Table 2. ``plan.py`` has
 scoring of a user's own generator or samples.
 
 The scores are computed by ``stages/evaluations``, and the tables are formatted by
-``pvvae/workflows/report``.
+``pvvae/report``.
 """

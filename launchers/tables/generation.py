@@ -29,10 +29,10 @@ from launchers.tables.plan import (
 from pvvae import config as codec
 from pvvae.data.latents.clip_timing import comparable_sets
 from pvvae.errors import ConfigError
+from pvvae.evaluate.clip_set import MANIFEST
 from pvvae.metrics.weight_catalog import C3D_MEAN, C3D_UCF101
+from pvvae.report.comparison_figure import SampleFigure
 from pvvae.run.folder import is_run, read_config
-from pvvae.workflows.evaluate.clip_set import MANIFEST
-from pvvae.workflows.report.comparison_figure import SampleFigure
 
 # --- Training a row's VAE and Latte
 

@@ -25,15 +25,13 @@ from pvvae.data.video.video import Frames
 from pvvae.errors import ConfigError, quoted
 from pvvae.files import write_atomic
 from pvvae.metrics.results import FILE
+from pvvae.pages.html_shell import Section
 from pvvae.pretrained.box import vae_path
 from pvvae.pretrained.inherited import weight_facts
 from pvvae.pretrained.runs import vae_config
 from pvvae.pretrained.scored_runs import holds_runs, scored_vae, stored_evaluation
 from pvvae.pretrained.vae_source import peer_of
-from pvvae.run.data_seen import value_at
-from pvvae.run.folder import checkpoint_folders, is_run, read_config, run_of, step_of_folder
-from pvvae.workflows.pages.html_shell import Section
-from pvvae.workflows.report.comparison_figure import (
+from pvvae.report.comparison_figure import (
     TEXT,
     Band,
     FigureConfig,
@@ -41,8 +39,10 @@ from pvvae.workflows.report.comparison_figure import (
     SampleFigure,
     draw_figure,
 )
-from pvvae.workflows.report.paper_tables import TableSubject, write_tables
-from pvvae.workflows.report.tables.paper import Kind
+from pvvae.report.paper_tables import TableSubject, write_tables
+from pvvae.report.tables.paper import Kind
+from pvvae.run.data_seen import value_at
+from pvvae.run.folder import checkpoint_folders, is_run, read_config, run_of, step_of_folder
 
 # --- Figure 3: reconstructions or samples side by side
 

@@ -19,10 +19,10 @@ from pvvae.addresses import is_remote
 from pvvae.denoiser.generator import open_as_scored
 from pvvae.denoiser.samples import find_samples
 from pvvae.errors import ConfigError
+from pvvae.evaluate.nearest_clips import clips_learned_by
 from pvvae.pretrained.scored_runs import holds_runs, run_for_key, stored_evaluation
 from pvvae.run.fingerprints import digest_of, path_in_run
 from pvvae.run.folder import is_run, read_config
-from pvvae.workflows.evaluate.nearest_clips import clips_learned_by
 
 COLUMN = "samples"
 SCORING = ("fps", "frame_stride", "random_start", "added_camera_motion", "fvd_side", "fvd_frames")

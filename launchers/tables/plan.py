@@ -14,9 +14,9 @@ from pvvae import config as codec
 from pvvae.addresses import is_remote
 from pvvae.data.shards.tars import shard_files
 from pvvae.errors import ConfigError
+from pvvae.report.tables.paper import Kind
 from pvvae.run.fingerprints import NAMED
 from pvvae.run.folder import is_run, run_of
-from pvvae.workflows.report.tables.paper import Kind
 
 # --- The VAEs to compare
 

@@ -18,8 +18,8 @@ from launchers.tables.plan import (
     open_subject,
 )
 from pvvae.errors import ConfigError
-from pvvae.workflows.evaluate.clip_set import MANIFEST
-from pvvae.workflows.report.comparison_figure import FigureConfig, check_inside
+from pvvae.evaluate.clip_set import MANIFEST
+from pvvae.report.comparison_figure import FigureConfig, check_inside
 
 
 @dataclass(frozen=True, kw_only=True)

@@ -20,14 +20,12 @@ from pvvae.accelerator import refusing_old_driver
 from pvvae.config.overrides import dotted
 from pvvae.engine.segments import compile_caches
 from pvvae.errors import ConfigError
+from pvvae.evaluate.timing.speed import processor_name
 from pvvae.files import names_in, write_json, write_text
 from pvvae.formats import NewerFormatError
-from pvvae.run.processes import lock_folder
-from pvvae.training.monitoring.gpus import RESERVED
-from pvvae.workflows.evaluate.timing.speed import processor_name
-from pvvae.workflows.plan import FRACTION
-from pvvae.workflows.plan.cost import training_cost
-from pvvae.workflows.plan.measured import (
+from pvvae.plan import FRACTION
+from pvvae.plan.cost import training_cost
+from pvvae.plan.measured import (
     Measurement,
     device_in,
     in_a_name,
@@ -36,9 +34,11 @@ from pvvae.workflows.plan.measured import (
     read_measurement,
     work_of,
 )
-from pvvae.workflows.plan.plan import Machines, configured_memory
-from pvvae.workflows.plan.stage import stage_of
-from pvvae.workflows.plan.trials.synthetic_data import Training
+from pvvae.plan.plan import Machines, configured_memory
+from pvvae.plan.stage import stage_of
+from pvvae.plan.trials.synthetic_data import Training
+from pvvae.run.processes import lock_folder
+from pvvae.training.monitoring.gpus import RESERVED
 from stages import decoder_finetune, program
 
 FOLDER = "tuning"

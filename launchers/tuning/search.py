@@ -27,12 +27,9 @@ from pvvae import distributed
 from pvvae.config.overrides import write_override
 from pvvae.engine import LEVELS
 from pvvae.errors import ConfigError, one_line
+from pvvae.evaluate.timing.speed import processor_name
 from pvvae.files import names_in, write_text
-from pvvae.run.run import HANG_SECONDS
-from pvvae.training.monitoring.gpus import RESERVED
-from pvvae.vae.config import VAETrainingConfig
-from pvvae.workflows.evaluate.timing.speed import processor_name
-from pvvae.workflows.plan.measured import (
+from pvvae.plan.measured import (
     Measurement,
     Row,
     network_of,
@@ -40,9 +37,12 @@ from pvvae.workflows.plan.measured import (
     remember,
     work_of,
 )
-from pvvae.workflows.plan.table import GIB, columns
-from pvvae.workflows.plan.trials.synthetic_data import Training, on_made_up_data
-from pvvae.workflows.plan.trials.trial import Trial, beyond_rounding, for_trials
+from pvvae.plan.table import GIB, columns
+from pvvae.plan.trials.synthetic_data import Training, on_made_up_data
+from pvvae.plan.trials.trial import Trial, beyond_rounding, for_trials
+from pvvae.run.run import HANG_SECONDS
+from pvvae.training.monitoring.gpus import RESERVED
+from pvvae.vae.config import VAETrainingConfig
 from stages import decoder_finetune, program
 
 # --- Whether tuning pays

@@ -45,7 +45,7 @@ def _take(request: dict[str, Any], folder: Path) -> None:
     from pvvae import distributed
     from pvvae.engine import start, stop
     from pvvae.files import write_text
-    from pvvae.workflows.plan.trials.trial import take_trial
+    from pvvae.plan.trials.trial import take_trial
 
     config = config_of(request["config"])
     gc.freeze()

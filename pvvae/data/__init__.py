@@ -1,4 +1,4 @@
-"""This package reads stored clips for training and evaluation.
+"""This package stores clips, and reads them for training and evaluation.
 
 Begin at ``DataConfig`` and ``TrainingClips`` in ``clips.py``. ``schedule.py`` decides which samples
 and resolutions each step gets, mixes data sets, and divides a step among processes. ``loader.py``
@@ -11,5 +11,5 @@ For evaluation, ``held_out.py`` gives deterministic clips, and ``read_ahead.py``
 and ``shots.py`` reads overlapping clips across the samples of one shot.
 
 ``shards`` has the storage format, ``video`` decodes and crops, ``latents`` stores encoded clips,
-and ``tables`` reads annotations. Videos are packed into shards by ``pvvae.workflows.prepare``.
+and ``tables`` reads annotations. ``prepare`` packs videos into shards.
 """

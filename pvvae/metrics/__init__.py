@@ -1,7 +1,7 @@
 """This package computes the scores of reconstructions, generated videos and latents.
 
 Begin with ``score_catalog.py``, which declares every score's label, unit and direction. To add a
-metric of your own, see ``plugins``. The evaluation loops are in ``pvvae.workflows.evaluate``.
+metric of your own, see ``plugins``. The evaluation loops are in ``pvvae.evaluate``.
 
 - ``pixel_errors.py`` (PSNR, SSIM) and ``lpips.py`` compare frames, and ``per_frame.py`` averages
   them. ``periodicity.py`` finds patterns and flicker. ``recall.py`` scores the overfitting test.

@@ -2,5 +2,5 @@
 
 ``shapes`` draws them, and ``tracking`` follows the shape through a clip and scores it. Begin at
 ``shapes.Ball`` and ``tracking.track_ball``, which are behind ``videos=toy:balls``. The module
-``pvvae.workflows.prepare.toy_shards`` stores the clips as a data set.
+``pvvae.data.prepare.toy_shards`` stores the clips as a data set.
 """

@@ -7,5 +7,5 @@ VAEs, and ``show_clips.py`` saves reconstructions to look at. ``evaluate_generat
 ``evaluate_shape_futures.py`` use synthetic videos whose true motion is known, and
 ``evaluate_overfit.py`` gives the verdict of the overfitting test.
 
-The code that they share is in ``pvvae.workflows.evaluate``, and the metrics in ``pvvae.metrics``.
+The code that they share is in ``pvvae.evaluate``, and the metrics in ``pvvae.metrics``.
 """

@@ -23,6 +23,16 @@ from pvvae.denoiser.rollout import check_continued, frames_of
 from pvvae.denoiser.sampling import Generation, Labels
 from pvvae.denoiser.step_zero import untrained_denoiser
 from pvvae.errors import ConfigError
+from pvvae.evaluate.continuation import (
+    PREFIXES,
+    STEP_ZERO,
+    Continuer,
+    Scorer,
+    is_complete,
+)
+from pvvae.evaluate.judges import Judges
+from pvvae.evaluate.moving_camera import MovingCameraConfig
+from pvvae.evaluate.stage import finish_with_results
 from pvvae.files import write_array
 from pvvae.metrics import motion
 from pvvae.metrics.fvd import FVD
@@ -35,16 +45,6 @@ from pvvae.run.interface import OPTIONAL_WEIGHTS, Input, Interface
 from pvvae.run.items import ItemResults, ResumableItems
 from pvvae.run.progress import say
 from pvvae.run.run import Run
-from pvvae.workflows.evaluate.continuation import (
-    PREFIXES,
-    STEP_ZERO,
-    Continuer,
-    Scorer,
-    is_complete,
-)
-from pvvae.workflows.evaluate.judges import Judges
-from pvvae.workflows.evaluate.moving_camera import MovingCameraConfig
-from pvvae.workflows.evaluate.stage import finish_with_results
 
 SHOWN = 8
 """Clips in ``samples.mp4``. Ours: a row that fits a screen."""

@@ -15,6 +15,9 @@ from pvvae.data.overlap import say_if_trained_on
 from pvvae.data.read_ahead import read_all
 from pvvae.data.video.pixels import in_8_bits, to_pixels
 from pvvae.denoiser.rollout import check_continued, frames_of
+from pvvae.evaluate.futures import moving_errors, predicted_flow_errors, predicted_motion
+from pvvae.evaluate.moving_camera import MovingCameraConfig
+from pvvae.evaluate.stage import finish_with_results
 from pvvae.metrics.intervals import mean_interval
 from pvvae.metrics.latent_statistics import linear_share, moment_matrices
 from pvvae.metrics.motion import pooled_ratio
@@ -26,9 +29,6 @@ from pvvae.pretrained.vae_source import open_vae
 from pvvae.run.interface import Input, Interface
 from pvvae.run.items import ItemResults, ItemRow, ResumableItems
 from pvvae.run.run import Run
-from pvvae.workflows.evaluate.futures import moving_errors, predicted_flow_errors, predicted_motion
-from pvvae.workflows.evaluate.moving_camera import MovingCameraConfig
-from pvvae.workflows.evaluate.stage import finish_with_results
 
 
 @Interface(

@@ -17,6 +17,19 @@ from pvvae.data.read_ahead import read_all
 from pvvae.data.video.pixels import to_pixels
 from pvvae.denoiser.samples import find_samples, read_labels, read_sample
 from pvvae.errors import ConfigError
+from pvvae.evaluate import nearest_clips
+from pvvae.evaluate.clip_set import EvaluationClips
+from pvvae.evaluate.generation_controls import Controls
+from pvvae.evaluate.judges import (
+    LEAST_FRAMES,
+    STEADINESS_PROTOCOL,
+    Judges,
+    distance,
+    steadiness_and_speed,
+    velocities,
+)
+from pvvae.evaluate.nearest_clips import LearnedClips, learned_clips
+from pvvae.evaluate.stage import EvaluationConfig, finish_with_results
 from pvvae.metrics.fvd import FVD, KnownFeatures
 from pvvae.metrics.inception_score import C3D, I3D_K400, Classifier, InceptionScore
 from pvvae.metrics.intervals import mean_interval
@@ -32,19 +45,6 @@ from pvvae.run.items import ItemResults, ItemRow, ResumableItems
 from pvvae.run.progress import say
 from pvvae.run.run import Run
 from pvvae.toy import tracking
-from pvvae.workflows.evaluate import nearest_clips
-from pvvae.workflows.evaluate.clip_set import EvaluationClips
-from pvvae.workflows.evaluate.generation_controls import Controls
-from pvvae.workflows.evaluate.judges import (
-    LEAST_FRAMES,
-    STEADINESS_PROTOCOL,
-    Judges,
-    distance,
-    steadiness_and_speed,
-    velocities,
-)
-from pvvae.workflows.evaluate.nearest_clips import LearnedClips, learned_clips
-from pvvae.workflows.evaluate.stage import EvaluationConfig, finish_with_results
 
 PREFIXES = {
     "sample": "",

@@ -5,12 +5,12 @@ from pathlib import Path
 
 from pvvae import distributed
 from pvvae.errors import ConfigError
+from pvvae.evaluate.overfit.outputs import Chain
+from pvvae.evaluate.overfit.verdict import first_miss, verdict
 from pvvae.files import write_text
+from pvvae.report.overfit_page import overfit_page
 from pvvae.run.interface import Input, Interface, Output
 from pvvae.run.run import Run, RunConfig
-from pvvae.workflows.evaluate.overfit.outputs import Chain
-from pvvae.workflows.evaluate.overfit.verdict import first_miss, verdict
-from pvvae.workflows.report.overfit_page import overfit_page
 
 PAGE = "index.html"
 STAGES: dict[Output, str] = {

@@ -11,6 +11,9 @@ import numpy as np
 from arch.interface import PeerConfig
 from arch.ranges import Number
 from pvvae import distributed
+from pvvae.artefacts.probes import ArtefactProber, default_clips
+from pvvae.artefacts.summary import KEY as ARTEFACTS
+from pvvae.artefacts.summary import sentences, summarise_rows
 from pvvae.autoencoder.tiling import TiledBackbone, TileKey, with_tile_key
 from pvvae.config.reading import read_object
 from pvvae.data.clip_shape import ClipRate
@@ -20,6 +23,20 @@ from pvvae.data.overlap import say_if_trained_on
 from pvvae.data.read_ahead import read_all
 from pvvae.data.video.pixels import to_pixels, to_uint8
 from pvvae.errors import ConfigError
+from pvvae.evaluate.clip_set import EvaluationClips
+from pvvae.evaluate.judges import Judges
+from pvvae.evaluate.reconstruction import (
+    JUDGE,
+    PCA,
+    UNTRAINED,
+    ReconstructionScorer,
+    Summary,
+    check_inner_frames,
+    summarise,
+)
+from pvvae.evaluate.stage import EvaluationConfig, finish_with_results
+from pvvae.evaluate.timing.rounds import Load, spread
+from pvvae.evaluate.timing.speed import Rounds, time_in_turn
 from pvvae.files import write_array
 from pvvae.metrics.lpips import check_side
 from pvvae.metrics.per_frame import to_unit
@@ -40,23 +57,6 @@ from pvvae.run.progress import progress, say
 from pvvae.run.run import Run
 from pvvae.vae.predictor import prediction_facts
 from pvvae.vae.step_zero import untrained_vae
-from pvvae.workflows.artefacts.probes import ArtefactProber, default_clips
-from pvvae.workflows.artefacts.summary import KEY as ARTEFACTS
-from pvvae.workflows.artefacts.summary import sentences, summarise_rows
-from pvvae.workflows.evaluate.clip_set import EvaluationClips
-from pvvae.workflows.evaluate.judges import Judges
-from pvvae.workflows.evaluate.reconstruction import (
-    JUDGE,
-    PCA,
-    UNTRAINED,
-    ReconstructionScorer,
-    Summary,
-    check_inner_frames,
-    summarise,
-)
-from pvvae.workflows.evaluate.stage import EvaluationConfig, finish_with_results
-from pvvae.workflows.evaluate.timing.rounds import Load, spread
-from pvvae.workflows.evaluate.timing.speed import Rounds, time_in_turn
 
 ROUNDS = Rounds(warmup=2, timed=5)
 """A rough timing of one clip. Table 2's ISpeed comes from stage measure_reconstruction."""

@@ -10,6 +10,17 @@ import torch
 from arch.ranges import Length, Several
 from pvvae import distributed
 from pvvae.autoencoder.long_video import through, unit, valid_length
+from pvvae.evaluate.futures import (
+    Horizon,
+    against,
+    check_observed,
+    errors_of,
+    predicted,
+    repeated,
+)
+from pvvae.evaluate.stage import finish_with_results
+from pvvae.lab.scenes import Pictures, SceneSettings, packaged_pictures
+from pvvae.lab.scenes.held_out import scene_clip
 from pvvae.metrics.intervals import ConfidenceInterval, mean_interval
 from pvvae.metrics.pixel_errors import frame_psnr
 from pvvae.metrics.results import FRAME_PROTOCOL, Results, Value
@@ -18,17 +29,6 @@ from pvvae.pretrained.runs import load_vae
 from pvvae.run.interface import Input, Interface
 from pvvae.run.items import ItemResults, ItemRow, ResumableItems
 from pvvae.run.run import Run, RunConfig
-from pvvae.workflows.evaluate.futures import (
-    Horizon,
-    against,
-    check_observed,
-    errors_of,
-    predicted,
-    repeated,
-)
-from pvvae.workflows.evaluate.stage import finish_with_results
-from pvvae.workflows.lab.scenes import Pictures, SceneSettings, packaged_pictures
-from pvvae.workflows.lab.scenes.held_out import scene_clip
 
 PARTS = ("moving", "still")
 """Pixels that moved since the frame before, and all others."""

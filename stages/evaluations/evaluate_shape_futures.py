@@ -15,6 +15,15 @@ from arch.ranges import Length, Pixels, Several
 from pvvae import distributed, seeding
 from pvvae.data.video.video import Frames
 from pvvae.errors import ConfigError
+from pvvae.evaluate.futures import (
+    Horizon,
+    against,
+    check_observed,
+    errors_of,
+    predicted,
+    repeated,
+)
+from pvvae.evaluate.stage import finish_with_results
 from pvvae.metrics.intervals import mean_interval
 from pvvae.metrics.results import Results, Value
 from pvvae.pretrained.runs import load_vae
@@ -23,15 +32,6 @@ from pvvae.run.items import ItemResults, ItemRow, ResumableItems
 from pvvae.run.run import Run, RunConfig
 from pvvae.toy.shapes import CLASSES, FRAMES, GROUND, SIDE, draw
 from pvvae.toy.tracking import centres_of
-from pvvae.workflows.evaluate.futures import (
-    Horizon,
-    against,
-    check_observed,
-    errors_of,
-    predicted,
-    repeated,
-)
-from pvvae.workflows.evaluate.stage import finish_with_results
 
 
 @Interface(inputs={"vae": Input("weights")}, output="scores", hardware="one_gpu")

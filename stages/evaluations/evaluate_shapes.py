@@ -10,13 +10,13 @@ from arch.ranges import Several
 from pvvae import distributed
 from pvvae.denoiser.samples import find_samples, read_labels, read_sample
 from pvvae.errors import ConfigError
+from pvvae.evaluate.stage import finish_with_results
 from pvvae.metrics.intervals import mean_interval
 from pvvae.metrics.results import Results, Value
 from pvvae.run.interface import Input, Interface
 from pvvae.run.run import Run, RunConfig
 from pvvae.toy.shapes import CLASSES
 from pvvae.toy.tracking import Course, course_of
-from pvvae.workflows.evaluate.stage import finish_with_results
 
 
 @Interface(inputs={"samples": Input("samples")}, output="scores", hardware="one_gpu")

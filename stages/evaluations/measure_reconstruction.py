@@ -6,22 +6,22 @@ from statistics import fmean
 import torch
 
 from pvvae import distributed
-from pvvae.run.interface import Interface
-from pvvae.run.run import Run
-from pvvae.workflows.evaluate.stage import finish_with_results
-from pvvae.workflows.evaluate.timing.rounds import Load, spread
-from pvvae.workflows.evaluate.timing.speed import (
+from pvvae.evaluate.stage import finish_with_results
+from pvvae.evaluate.timing.rounds import Load, spread
+from pvvae.evaluate.timing.speed import (
     SPEED_INPUTS,
     SpeedConfig,
     peak_bytes,
     time_in_turn,
 )
+from pvvae.run.interface import Interface
+from pvvae.run.run import Run
 
 
 @Interface(inputs=SPEED_INPUTS, output="reconstruction_speed", hardware="one_process")
 @dataclass(frozen=True, kw_only=True)
 class Config(SpeedConfig):
-    """See :class:`pvvae.workflows.evaluate.timing.speed.SpeedConfig`."""
+    """See :class:`pvvae.evaluate.timing.speed.SpeedConfig`."""
 
 
 def run(config: Config) -> None:

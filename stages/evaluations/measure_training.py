@@ -1,7 +1,7 @@
 """TSpeed and TMem of Table 1: speed and memory of Latte's training step, frozen encoder included.
 
 We infer that the paper's step includes the encoder, so the step without it is measured too. See
-:mod:`pvvae.workflows.evaluate.timing.latte_steps`.
+:mod:`pvvae.evaluate.timing.latte_steps`.
 """
 
 from collections.abc import Callable, Mapping
@@ -16,19 +16,19 @@ from pvvae import distributed
 from pvvae.engine import EngineConfig
 from pvvae.engine.settings import OptimizerConfig
 from pvvae.errors import said_of
-from pvvae.run.interface import Interface
-from pvvae.run.progress import progress
-from pvvae.run.run import Run
-from pvvae.workflows.evaluate.stage import finish_with_results
-from pvvae.workflows.evaluate.timing.latte_steps import (
+from pvvae.evaluate.stage import finish_with_results
+from pvvae.evaluate.timing.latte_steps import (
     LatteSteps,
     PeakMemory,
     cached,
     encoded,
     noise_like_latents,
 )
-from pvvae.workflows.evaluate.timing.rounds import Load, interleaved, spread, timed
-from pvvae.workflows.evaluate.timing.speed import SPEED_INPUTS, Rounds, SpeedConfig, now
+from pvvae.evaluate.timing.rounds import Load, interleaved, spread, timed
+from pvvae.evaluate.timing.speed import SPEED_INPUTS, Rounds, SpeedConfig, now
+from pvvae.run.interface import Interface
+from pvvae.run.progress import progress
+from pvvae.run.run import Run
 
 FIRST_STEPS = 2
 """Steps before memory is measured, since the first one allocates the optimizer's state."""

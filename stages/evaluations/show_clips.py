@@ -14,13 +14,13 @@ from pvvae.data.read_ahead import read_all
 from pvvae.data.video.pixels import to_pixels, to_uint8
 from pvvae.data.video.video import Frames
 from pvvae.errors import ConfigError
+from pvvae.evaluate.stage import DrawingConfig
+from pvvae.evaluate.text_page import text_page
 from pvvae.files import write_array
 from pvvae.pretrained.vae_source import EncodedClips
 from pvvae.run.interface import OPTIONAL_CLIPS, Input, Interface
 from pvvae.run.items import ResumableItems
 from pvvae.run.run import Run
-from pvvae.workflows.evaluate.stage import DrawingConfig
-from pvvae.workflows.evaluate.text_page import text_page
 
 
 @Interface(

@@ -12,8 +12,8 @@ from torch import Tensor
 
 from arch.interface import Backbone, BackboneConfig
 from pvvae.engine import Recomputed, recompute
+from pvvae.plan.storages import SavedActivations
 from pvvae.testing import check_network
-from pvvae.workflows.plan.storages import SavedActivations
 
 EXACT = {"rtol": 1e-5, "atol": 1e-5}
 

@@ -9,9 +9,9 @@ import pytest
 import torch
 from torch import Tensor, nn
 
-from launchers.lab.gpu_checks.comparing import shipped_backbone
+from launchers.gpu_checks.comparing import shipped_backbone
 from pvvae.model import Pad, PredictiveVAE
-from pvvae.workflows.plan.counting import cast_parameters
+from pvvae.plan.counting import cast_parameters
 from tests.arch.published_wan import WAN22
 from tests.support.tiny import denoiser_config, discriminator_config, fragments
 

@@ -11,9 +11,9 @@ from arch.lapped.predictor import measured_flows, warp
 from arch.lapped.transform import deblock
 from arch.pca import PCAConfig
 from pvvae.data.video.pixels import to_pixels
+from pvvae.evaluate.reconstruction import column_steps
+from pvvae.lab.demo.clips import real_clips
 from pvvae.model import PredictiveVAE
-from pvvae.workflows.evaluate.reconstruction import column_steps
-from pvvae.workflows.lab.demo.clips import real_clips
 from tests.arch.contract import awake, clip
 
 CONFIG = LappedCNNConfig(

@@ -16,10 +16,10 @@ from pvvae import config as codec
 from pvvae.autoencoder import Autoencoder
 from pvvae.data.video.pixels import to_pixels
 from pvvae.errors import ConfigError
+from pvvae.lab.demo.clips import real_clip
 from pvvae.model import PredictiveVAE
 from pvvae.pretrained.hub_cache import cached_copy
 from pvvae.pretrained.vae_folder import WEIGHTS, describe
-from pvvae.workflows.lab.demo.clips import real_clip
 from tests.arch.contract import CONTRACT, awake
 from tests.support.objective_plugins import small_rae, write_small_dino, write_small_jepa
 

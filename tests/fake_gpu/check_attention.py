@@ -7,7 +7,7 @@ import torch
 
 from arch.layers.attention import IntervalMask, PrefixMask, attention
 from launchers.doctor.attention import HEADS, TOKENS
-from launchers.lab.gpu_checks.kernels import CHUNK, GROUP, masks
+from launchers.gpu_checks.kernels import CHUNK, GROUP, masks
 from tests.fake_gpu.device import CUDA, is_installed, on_device
 
 CLIPS, HEAD_COUNT = 2, 3

@@ -6,7 +6,7 @@ from torch.utils._pytree import tree_leaves, tree_map_only
 
 from arch.layers.attention import PrefixMask, attention, kernels
 from launchers.doctor.attention import TOKENS
-from launchers.lab.gpu_checks.kernels import CHUNK, GROUP, masks
+from launchers.gpu_checks.kernels import CHUNK, GROUP, masks
 from tests.fake_gpu.device import FAKE, is_installed, move, on_device
 from tests.fake_gpu.full_size import one_for_each_architecture, planned
 from tests.fake_gpu.inductor import compiler

@@ -19,12 +19,12 @@ from launchers.recipe import Stage, apply_recipe
 from launchers.recipe.optimizer import with_cheaper_pixels
 from launchers.recipe.sizes import MOST_GPUS
 from pvvae.config.codec import SHIPPED_CONFIGS
+from pvvae.plan import FRACTION
+from pvvae.plan.counting import flops_in, operators_of
+from pvvae.plan.floors import OF_PEAK, Limits, Operator, kernel_seconds
+from pvvae.plan.plan import Machines, configured_memory, make_plan
+from pvvae.plan.stage import stage_of
 from pvvae.training.monitoring.gpus import DEVICES, usable_memory
-from pvvae.workflows.plan import FRACTION
-from pvvae.workflows.plan.counting import flops_in, operators_of
-from pvvae.workflows.plan.floors import OF_PEAK, Limits, Operator, kernel_seconds
-from pvvae.workflows.plan.plan import Machines, configured_memory, make_plan
-from pvvae.workflows.plan.stage import stage_of
 from tests.fake_gpu.device import FAKE, move, on_device
 from tests.fake_gpu.inductor import compiler
 

@@ -19,10 +19,10 @@ from pvvae.engine import EngineConfig
 from pvvae.engine.optimizers.muon import MuonConfig
 from pvvae.engine.sharding import Sharding
 from pvvae.engine.update import pending_update
+from pvvae.plan.plan import Machines
+from pvvae.plan.stage import stage_of
+from pvvae.plan.vae_rehearsal import dtype_of
 from pvvae.training.monitoring.gpus import DEVICES, usable_memory
-from pvvae.workflows.plan.plan import Machines
-from pvvae.workflows.plan.stage import stage_of
-from pvvae.workflows.plan.vae_rehearsal import dtype_of
 from tests.fake_gpu.device import CUDA, Device, move
 from tests.fake_gpu.full_size import moved_rehearsal, moved_stage, one_for_each_network, planned
 

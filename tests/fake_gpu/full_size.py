@@ -7,7 +7,7 @@ import sys
 import torch
 
 from pvvae.config.codec import SHIPPED_CONFIGS
-from pvvae.workflows.plan.stage import stage_of
+from pvvae.plan.stage import stage_of
 from stages import program
 from tests.fake_gpu.device import CUDA, move
 from tests.support.shipped_training import training_files, training_runs
@@ -66,7 +66,7 @@ def moved_stage(stage, monkeypatch):
     """A planned stage's networks on the pretended device, and its first bucket."""
     rehearsal, bucket = stage.rehearsal, stage.buckets[0]
     for path, module in list(sys.modules.items()):
-        if path.startswith("pvvae.workflows.plan.") and "META" in vars(module):
+        if path.startswith("pvvae.plan.") and "META" in vars(module):
             monkeypatch.setattr(module, "META", CUDA)
     # A frozen teacher follows its input by ``to``, which cannot replace fake parameters.
     monkeypatch.setattr(

@@ -27,12 +27,12 @@ ROOT = Path(__file__).resolve().parents[2]
 STARTUP = Path(__file__).with_name("startup")
 PRELOADED = (
     *("deepspeed", "deepspeed.launcher.launch", "launchers.cli", "launchers.pipelines.launch"),
-    *("deepspeed.compile.backend", "scipy.stats", "pvvae.workflows.plan.trials.dry_run"),
+    *("deepspeed.compile.backend", "scipy.stats", "pvvae.plan.trials.dry_run"),
     *(
         "pvvae.engine",
         "pvvae.vae.trainer",
         "pvvae.denoiser.trainer",
-        "pvvae.workflows.evaluate.stage",
+        "pvvae.evaluate.stage",
     ),
 )
 

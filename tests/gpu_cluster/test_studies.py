@@ -5,7 +5,7 @@ import shlex
 
 import pytest
 
-from pvvae.workflows.study.outcomes import read_outcomes
+from pvvae.study.outcomes import read_outcomes
 from tests.gpu_cluster.cluster import Site
 from tests.launchers.studies.own_network import block, edit, write_example, written
 from tests.launchers.studies.waves import write_waves

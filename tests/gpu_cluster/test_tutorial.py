@@ -8,7 +8,7 @@ import shutil
 import pytest
 import yaml
 
-from pvvae.workflows.prepare.sample_videos import sample_videos
+from pvvae.data.prepare.sample_videos import sample_videos
 from tests.gpu_cluster.cluster import SIMULATED, Site
 from tests.support.processes import ROOT
 

@@ -17,9 +17,9 @@ from launchers.slurm.nodes import PROCESSES
 from pvvae.accelerator import GIVEN
 from pvvae.config import decode, load_plugins
 from pvvae.data.latents.shards import channel_statistics, shard_path, write_shard, write_statistics
+from pvvae.data.prepare.pack import pack
 from pvvae.data.video.video import write_video
 from pvvae.model import Pad, PredictiveVAE
-from pvvae.workflows.prepare.pack import pack
 from tests.launchers.slurm.fake_slurm import fake  # noqa: F401
 from tests.launchers.slurm_cluster import Cluster, running_cluster
 from tests.launchers.squares import FPS, moving_squares

@@ -9,8 +9,8 @@ from launchers.outputs import NOTE, OWN, check_output, claim_folder
 from pvvae.errors import ConfigError
 from pvvae.run.data_seen import DATA_SEEN
 from pvvae.run.folder import BEGUN, QUARANTINE
+from pvvae.study.outcomes import mark_complete
 from pvvae.training.monitoring.interval import RANKS_FILE as RANKS
-from pvvae.workflows.study.outcomes import mark_complete
 from stages import program
 
 

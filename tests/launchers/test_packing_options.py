@@ -6,10 +6,10 @@ import pytest
 
 from launchers.cli import parse
 from launchers.packing_options import ChosenClips, chosen_clips
+from pvvae.data.prepare.headers import Header
+from pvvae.data.prepare.settings import PackSettings
+from pvvae.data.prepare.sources import Source
 from pvvae.errors import ConfigError
-from pvvae.workflows.prepare.headers import Header
-from pvvae.workflows.prepare.settings import PackSettings
-from pvvae.workflows.prepare.sources import Source
 from tests.support.processes import ROOT
 
 PREDICTIVE = str(ROOT / "configs/cnn/predictive.yaml")

@@ -8,9 +8,9 @@ import torch
 
 from launchers import cli
 from pvvae.data.video.video import write_video
-from pvvae.workflows.evaluate.timing import speed
-from pvvae.workflows.lab.demo import networks
-from pvvae.workflows.plan import reconstruction
+from pvvae.evaluate.timing import speed
+from pvvae.lab.demo import networks
+from pvvae.plan import reconstruction
 from tests.arch.peers.tiny_diffusers import save_tiny
 from tests.launchers.pipelines.pipelines import run_stages_here
 from tests.launchers.squares import moving_squares

@@ -9,26 +9,26 @@ import torch
 
 from arch.layers.attention import attention, kernels
 from launchers import cli
-from launchers.lab.gpu_checks import inference
-from launchers.lab.gpu_checks import kernels as kernels_module
-from launchers.lab.gpu_checks import muon as muon_check
-from launchers.lab.gpu_checks import training as training_module
-from launchers.lab.gpu_checks.checks import TINY_LATTE, TINY_SPEEDS
-from launchers.lab.gpu_checks.measurements import MODULES, measurement_named
+from launchers.gpu_checks import inference
+from launchers.gpu_checks import kernels as kernels_module
+from launchers.gpu_checks import muon as muon_check
+from launchers.gpu_checks import training as training_module
+from launchers.gpu_checks.checks import TINY_LATTE, TINY_SPEEDS
+from launchers.gpu_checks.measurements import MODULES, measurement_named
 from pvvae import distributed
 from pvvae.config import encode
 from pvvae.denoiser.trainer import DenoiserTrainer
 from pvvae.engine import Engine, EngineConfig
 from pvvae.engine.optimizers import muon
 from pvvae.engine.settings import OptimizerConfig
+from pvvae.evaluate.timing import speed
+from pvvae.plan.trials.synthetic_data import on_made_up_data
+from pvvae.plan.trials.trial import for_trials, take_trial
 from pvvae.run.folder import is_finished
 from pvvae.run.fragments import FragmentReader
 from pvvae.run.processes import STOP_FILE_VARIABLE
 from pvvae.training.monitoring.monitor import Monitor
 from pvvae.vae.objective import Objective
-from pvvae.workflows.evaluate.timing import speed
-from pvvae.workflows.plan.trials.synthetic_data import on_made_up_data
-from pvvae.workflows.plan.trials.trial import for_trials, take_trial
 from stages import program
 from tests.arch.published_wan import WAN22
 from tests.pvvae.metrics.small_i3d import small_i3d
@@ -242,7 +242,7 @@ def test_short_sequences_avoid_fused_kernels_and_large_batches_are_split(
     ],
 )
 def test_the_doctor_measures(name, monkeypatch):
-    module = importlib.import_module(f"launchers.lab.gpu_checks.{MODULES[name]}")
+    module = importlib.import_module(f"launchers.gpu_checks.{MODULES[name]}")
     at_cpu_sizes(module, monkeypatch)
     monkeypatch.setitem(speed.SIDES, "cuda", 64)
     monkeypatch.delitem(kernels.KERNELS, "flex")  # needs Triton

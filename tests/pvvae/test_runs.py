@@ -8,7 +8,7 @@ from pvvae import runs as tables
 from pvvae.errors import ConfigError
 from pvvae.files import write_json
 from pvvae.run.folder import read_metrics
-from tests.pvvae.workflows.report.conftest import write_run, write_runs
+from tests.pvvae.report.conftest import write_run, write_runs
 
 
 @pytest.fixture(scope="module")

@@ -10,7 +10,7 @@ from pvvae.autoencoder import Autoencoder
 from pvvae.data.video.pixels import to_pixels, to_uint8
 from pvvae.data.video.video import probe, read_video, write_video
 from pvvae.errors import ConfigError
-from pvvae.workflows.evaluate.futures import predicted
+from pvvae.evaluate.futures import predicted
 
 RED = np.full((5, 32, 48, 3), (200, 40, 40), np.uint8)
 READABLE = {

@@ -24,7 +24,7 @@ SLURM = {"sbatch": 'echo >> "$0.calls"; wc -l < "$0.calls"', "squeue": "", "sinf
 CHOICE = """
 from pathlib import Path
 from pvvae.files import write_json
-from pvvae.workflows.plan.measured import Measurement, Row
+from pvvae.plan.measured import Measurement, Row
 
 best = {"engine.zero_stage": 1}
 rows = (Row(sets={}, seconds=2.0, verdict="as configured"), Row(sets=best, seconds=1.0, verdict=""))

@@ -15,7 +15,7 @@ from pvvae import formats
 from pvvae.errors import ConfigError
 from pvvae.run.completeness import missing_file
 from pvvae.run.folder import is_finished, read_metrics
-from pvvae.workflows.study.outcomes import read_outcomes
+from pvvae.study.outcomes import read_outcomes
 from tests.launchers.pipelines.pipelines import run_stages_here
 from tests.launchers.recipe.conftest import write_videos
 from tests.launchers.studies.in_process import in_this_process

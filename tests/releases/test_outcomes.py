@@ -7,8 +7,8 @@ import pytest
 
 from launchers import cli
 from launchers.studies.request import read
-from pvvae.workflows.study.outcomes import read_outcomes
-from pvvae.workflows.study.runs.gathering import stale_cells
+from pvvae.study.outcomes import read_outcomes
+from pvvae.study.runs.gathering import stale_cells
 from tests.releases.outcomes import STUDIES, unpack_outcomes
 from tests.support.processes import ROOT
 from tests.support.stored_pages import changes

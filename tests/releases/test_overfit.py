@@ -8,9 +8,9 @@ import pytest
 from launchers import cli
 from launchers.slurm.queue import JOBS, read_jobs
 from launchers.slurm.submission import revive
-from pvvae.workflows.plan.measured import read_measurement
-from pvvae.workflows.prepare.easy_clips import PickedClips
-from pvvae.workflows.report.runs.page import report_page
+from pvvae.data.prepare.easy_clips import PickedClips
+from pvvae.plan.measured import read_measurement
+from pvvae.report.runs.page import report_page
 from tests.launchers.pipelines.pipelines import run_stages_here
 from tests.pvvae.metrics.small_i3d import small_i3d
 from tests.releases.logs import assert_same_training

@@ -11,9 +11,9 @@ from arch import registry
 from launchers import cli
 from pvvae.data.shards.index import ShardIndex
 from pvvae.pretrained.runs import trained_sizes
+from pvvae.report.runs.page import report_page
 from pvvae.run.declarations import interface_of
 from pvvae.run.interface import TRAIN
-from pvvae.workflows.report.runs.page import report_page
 from stages import program
 from tests.launchers.pipelines.pipelines import run_stages_here
 from tests.releases.logs import assert_same_training

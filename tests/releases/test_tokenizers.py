@@ -13,8 +13,8 @@ from pvvae.data.shards.index import ShardIndex
 from pvvae.data.shards.tars import SEAL
 from pvvae.data.video.pixels import to_pixels
 from pvvae.metrics.score_catalog import LABELS
+from pvvae.report.runs.page import report_page
 from pvvae.run.optimizer_states import PARTS, optimizer_bytes
-from pvvae.workflows.report.runs.page import report_page
 from stages import program
 from tests.releases.logs import assert_same_training
 from tests.releases.record import interrupt, unpack

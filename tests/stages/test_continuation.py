@@ -10,8 +10,8 @@ from launchers import cli
 from pvvae.data.held_out import held_out_clips
 from pvvae.denoiser.sampling import Generation
 from pvvae.errors import ConfigError
+from pvvae.evaluate.continuation import Continuer, Scorer
 from pvvae.run.folder import read_metrics
-from pvvae.workflows.evaluate.continuation import Continuer, Scorer
 from stages import program
 from tests.stages.short import run_stage
 from tests.stages.toy_runs import SMALL, cache, vae_run

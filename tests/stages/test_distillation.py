@@ -13,11 +13,11 @@ from pvvae.diffusers import AutoencoderPV
 from pvvae.errors import ConfigError
 from pvvae.pretrained.inherited import weight_facts
 from pvvae.pretrained.runs import load_vae
+from pvvae.report.runs.run_records import find_groups
+from pvvae.report.runs.sections import teacher_and_student
 from pvvae.run.folder import read_metrics
 from pvvae.vae.teacher import load_teacher
 from pvvae.vae.trainer import VAETrainer
-from pvvae.workflows.report.runs.run_records import find_groups
-from pvvae.workflows.report.runs.sections import teacher_and_student
 from stages import program
 from tests.arch.published_wan import WAN22, theirs
 from tests.pvvae.diffusers.tiny_pipelines import CHANNELS, frames, parts

@@ -12,17 +12,17 @@ from pvvae.data.held_out import held_out_clips
 from pvvae.data.video.pixels import to_pixels, to_uint8
 from pvvae.denoiser import generator
 from pvvae.errors import ConfigError
-from pvvae.metrics.closing_line import closing_line
-from pvvae.pretrained.denoisers import denoiser_config
-from pvvae.pretrained.vae_source import open_vae
-from pvvae.run.items import ItemResults
-from pvvae.workflows.evaluate.generation_controls import Controls
-from pvvae.workflows.evaluate.nearest_clips import (
+from pvvae.evaluate.generation_controls import Controls
+from pvvae.evaluate.nearest_clips import (
     learned_clips,
     nearest_path,
     read_nearest,
     write_nearest,
 )
+from pvvae.metrics.closing_line import closing_line
+from pvvae.pretrained.denoisers import denoiser_config
+from pvvae.pretrained.vae_source import open_vae
+from pvvae.run.items import ItemResults
 from stages import program
 from tests.stages.short import run_stage
 from tests.stages.toy_runs import SMALL, cache, vae_run

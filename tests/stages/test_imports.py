@@ -27,7 +27,7 @@ out, path, *overrides = sys.argv[1:]
 assert main([path, *overrides], check_first=True) == 0
 trained = loaded()
 
-from pvvae.workflows.plan import cost, flops
+from pvvae.plan import cost, flops
 from pvvae.training.monitoring.throughput import DEVICES, MicroBatchWork
 from stages import program
 

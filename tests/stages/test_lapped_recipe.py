@@ -14,7 +14,7 @@ from pvvae import config as codec
 from pvvae.data.clips import TrainingClips
 from pvvae.metrics import fvd
 from pvvae.metrics.closing_line import closing_line
-from pvvae.workflows.report.runs.page import report_page
+from pvvae.report.runs.page import report_page
 from stages import program
 from tests.pvvae.metrics.small_i3d import Features
 from tests.stages.curves import EPSILON, SHARDED, curve, in_words

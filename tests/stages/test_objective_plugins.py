@@ -3,11 +3,11 @@
 import pytest
 import torch
 
+from pvvae.plan.compute import total_flops
 from pvvae.pretrained.runs import checkpoint_of, load_vae
+from pvvae.report.runs.curves import write_plots
 from pvvae.run.fragments import FragmentReader
-from pvvae.workflows.plan.compute import total_flops
-from pvvae.workflows.report.runs.curves import write_plots
-from tests.pvvae.workflows.plan.stages import config_of
+from tests.pvvae.plan.stages import config_of
 from tests.stages.curves import EPSILON, SHARDED, curve, in_words, vit
 from tests.stages.short import run_stage
 from tests.support.objective_plugins import EXAMPLES, NAMES, all_terms, member, write_small_dino

@@ -8,10 +8,10 @@ import pytest
 import torch
 
 from pvvae.errors import ConfigError
+from pvvae.plan.plan import checkpoint_bytes
+from pvvae.plan.stage import stage_of
 from pvvae.pretrained.runs import load_vae
 from pvvae.run.folder import checkpoint_folders, read_config, read_metrics
-from pvvae.workflows.plan.plan import checkpoint_bytes
-from pvvae.workflows.plan.stage import stage_of
 from tests.stages.curves import SHARDED, SMOOTH, curve, in_words, vit
 from tests.stages.cuts import VAE, metrics, results
 from tests.stages.equal_runs import assert_same, state

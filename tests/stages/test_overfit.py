@@ -12,6 +12,8 @@ import pytest
 from arch import vit
 from launchers import cli
 from launchers.jobs.command import StageCommand
+from pvvae.data.prepare.easy_clips import PickedClips
+from pvvae.data.prepare.pack import pack
 from pvvae.data.video.video import write_video
 from pvvae.denoiser import generator
 from pvvae.errors import ConfigError
@@ -20,8 +22,6 @@ from pvvae.model import LatentMask, PredictiveVAE
 from pvvae.run.folder import read_metrics
 from pvvae.vae.held_out_scores import motion_line
 from pvvae.vae.plugins.masking import FutureConfig
-from pvvae.workflows.prepare.easy_clips import PickedClips
-from pvvae.workflows.prepare.pack import pack
 from tests.launchers.recipe.conftest import paper
 from tests.stages.flat_project import train
 

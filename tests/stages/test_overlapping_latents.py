@@ -12,9 +12,9 @@ from pvvae.data.latents.shards import LatentDataset
 from pvvae.data.video.pixels import to_pixels
 from pvvae.data.video.video import write_video
 from pvvae.errors import ConfigError
+from pvvae.evaluate.nearest_clips import clips_learned_by, write_nearest
 from pvvae.latents import StoredLatents
 from pvvae.pretrained.vae_source import open_vae
-from pvvae.workflows.evaluate.nearest_clips import clips_learned_by, write_nearest
 from stages import program
 from tests.stages.damage import damage
 from tests.stages.flat_project import CONFIGS, train

@@ -7,8 +7,8 @@ import wandb
 
 from launchers import cli
 from pvvae.errors import without_passwords
+from pvvae.pages.html_shell import shell
 from pvvae.run.tracking import Tracker, TrackingConfig
-from pvvae.workflows.pages.html_shell import shell
 from tests.support.tiny import CONFIGS
 
 ADDRESS = "memory://me:hunter2@store/mine"

@@ -6,9 +6,9 @@ from pathlib import Path
 import pytest
 
 from pvvae.errors import ConfigError
-from pvvae.workflows.evaluate.futures import repeated
-from pvvae.workflows.lab.scenes import SceneSettings, packaged_pictures
-from pvvae.workflows.lab.scenes.held_out import horizon, scene_clip
+from pvvae.evaluate.futures import repeated
+from pvvae.lab.scenes import SceneSettings, packaged_pictures
+from pvvae.lab.scenes.held_out import horizon, scene_clip
 from stages import program
 from tests.support.small_box import small_box
 from tests.support.tiny import CONFIGS

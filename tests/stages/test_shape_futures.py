@@ -7,8 +7,8 @@ import numpy as np
 import pytest
 
 from pvvae.errors import ConfigError
+from pvvae.evaluate.futures import repeated
 from pvvae.toy.shapes import GROUND
-from pvvae.workflows.evaluate.futures import repeated
 from stages import program
 from stages.evaluations import evaluate_shape_futures
 from tests.support.tiny import CONFIGS

@@ -9,9 +9,9 @@ import pytest
 
 from launchers import cli
 from pvvae.data.clips import TrainingClips
+from pvvae.data.prepare.pack import pack
 from pvvae.data.video.video import write_video
 from pvvae.errors import ConfigError
-from pvvae.workflows.prepare.pack import pack
 from stages import program
 from tests.launchers.squares import FPS, moving_squares
 from tests.stages.short import run_stage

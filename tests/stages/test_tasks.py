@@ -25,11 +25,11 @@ from pvvae.errors import ConfigError
 from pvvae.latents import StoredLatents
 from pvvae.model import PredictiveVAE
 from pvvae.pretrained.vae_folder import describe
+from pvvae.report.fed_clips import training_clips
+from pvvae.report.runs.run_records import find_groups
+from pvvae.report.runs.summary import summary
 from pvvae.run.folder import read_config
 from pvvae.vae import trainer
-from pvvae.workflows.report.fed_clips import training_clips
-from pvvae.workflows.report.runs.run_records import find_groups
-from pvvae.workflows.report.runs.summary import summary
 from stages import program
 from tests.arch.peers.tiny_diffusers import save_tiny
 from tests.launchers.squares import moving_squares

@@ -24,15 +24,15 @@ from pvvae.denoiser.generator import open_generator
 from pvvae.denoiser.sampling import read_prompts
 from pvvae.denoiser.trainer import shuffled
 from pvvae.errors import ConfigError
+from pvvae.evaluate.generation_controls import Controls
 from pvvae.files import write_json
 from pvvae.launch import python_module
+from pvvae.plan.flops import micro_batch_counter
+from pvvae.plan.stage import stage_of
 from pvvae.pretrained.text_encoder import TextConfig, TextEncoder
+from pvvae.report.runs.page import report_page
 from pvvae.run.folder import read_metrics
 from pvvae.training.monitoring.throughput import MicroBatchWork
-from pvvae.workflows.evaluate.generation_controls import Controls
-from pvvae.workflows.plan.flops import micro_batch_counter
-from pvvae.workflows.plan.stage import stage_of
-from pvvae.workflows.report.runs.page import report_page
 from stages import program
 from tests.launchers.pipelines.pipelines import run_stages_here
 from tests.pvvae.metrics.small_i3d import small_i3d

@@ -8,9 +8,9 @@ from launchers import cli
 from pvvae.autoencoder import Autoencoder
 from pvvae.data.held_out import held_out_clips
 from pvvae.data.latents.shards import LatentDataset
+from pvvae.data.prepare.pack import pack
 from pvvae.data.video.pixels import to_pixels
 from pvvae.data.video.video import write_video
-from pvvae.workflows.prepare.pack import pack
 from stages import extract_latents
 from tests.launchers.squares import FPS, moving_squares
 

@@ -6,11 +6,11 @@ import torch
 from launchers import cli
 from launchers.studies.request import read
 from pvvae.errors import ConfigError
+from pvvae.plan.stage import stage_of
 from pvvae.pretrained.denoisers import load_denoiser
 from pvvae.pretrained.runs import checkpoint_of, load_vae
 from pvvae.run.folder import read_metrics
 from pvvae.run.fragments import FragmentReader
-from pvvae.workflows.plan.stage import stage_of
 from stages import program
 from tests.launchers.recipe.conftest import paper
 from tests.stages.curves import EPSILON, SHARDED, curve, in_words, vit

@@ -12,9 +12,9 @@ from pvvae.config.codec import SHIPPED_CONFIGS
 from pvvae.data.video.video import write_video
 from pvvae.denoiser.generator import open_generator
 from pvvae.errors import ConfigError
+from pvvae.evaluate.nearest_clips import read_nearest
+from pvvae.report.runs.page import report_page
 from pvvae.run.folder import read_config
-from pvvae.workflows.evaluate.nearest_clips import read_nearest
-from pvvae.workflows.report.runs.page import report_page
 from tests.releases.record import interrupt
 from tests.stages.flat_project import COLOURS, clips, pack, sample, train
 

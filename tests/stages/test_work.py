@@ -2,9 +2,9 @@
 
 import pytest
 
+from pvvae.plan.flops import micro_batch_counter
 from pvvae.run.folder import read_metrics
 from pvvae.training.monitoring.throughput import MicroBatchWork
-from pvvae.workflows.plan.flops import micro_batch_counter
 from tests.stages.short import run_stage
 
 pytestmark = pytest.mark.usefixtures("group")

@@ -14,7 +14,7 @@ import torch
 from pvvae.data.video.video import write_video
 from tests.launchers.conftest import toy_latte_run, toy_vae_run
 from tests.launchers.squares import moving_squares
-from tests.pvvae.workflows.report.conftest import write_run
+from tests.pvvae.report.conftest import write_run
 
 ROOT = Path(__file__).resolve().parents[2]
 PAGES = [ROOT / "README.md", ROOT / "CONTRIBUTING.md", *sorted((ROOT / "docs").rglob("*.md"))]

@@ -1,6 +1,6 @@
 """The files that a local hub serves, and the environment of its client."""
 
-from launchers.lab.gpu_checks.comparing import shipped_backbone
+from launchers.gpu_checks.comparing import shipped_backbone
 from pvvae.autoencoder import Autoencoder
 from pvvae.pretrained.vae_folder import describe
 from tests.support.tiny import tiny_vae

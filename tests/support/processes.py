@@ -25,7 +25,7 @@ ROOT = Path(__file__).resolve().parents[2]
 PRELOADED = [
     *("tests.support.processes", "launchers.cli", "stages.program", "pvvae.engine", "deepspeed"),
     *("pvvae.vae.trainer", "pvvae.denoiser.trainer", "wandb", "torch._dynamo"),
-    *("pvvae.workflows.plan.trials.dry_run", "launchers.commands.checking.dry_run"),
+    *("pvvae.plan.trials.dry_run", "launchers.commands.checking.dry_run"),
 ]
 """What most of them would import. Not what reads the environment as it is imported."""
 

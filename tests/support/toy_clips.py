@@ -4,8 +4,8 @@ from pathlib import Path
 
 import numpy as np
 
+from pvvae.data.prepare.pack import pack
 from pvvae.data.video.video import write_video
-from pvvae.workflows.prepare.pack import pack
 
 
 def moving_pattern(seed: int, *, frames: int, size: int = 50) -> np.ndarray:

@@ -21,7 +21,7 @@ from pvvae.data.latents.shards import (
 from pvvae.data.shards.foreign_index import FOREIGN_INDEX
 from pvvae.data.shards.index import PACKED_INDEX, ShardIndex
 from pvvae.data.shards.samples import save_contents
-from pvvae.workflows.evaluate.candidates import read_clip_list
+from pvvae.evaluate.candidates import read_clip_list
 from tools.fuzz.mutation import VALUES, wrong_bytes, wrong_value
 from tools.fuzz.trial import Reading
 

@@ -5,6 +5,6 @@ process of a large run. ``doctor.py`` checks this machine, ``bench.py`` runs ben
 ``weights.py`` lists and fetches the weights that metrics need, and ``completion.py`` prints a shell
 completion script. In each module, begin with ``add``, which declares the options.
 
-The estimates themselves are in ``pvvae/workflows/plan``, the checks in ``launchers/doctor``, and
-the benchmarks in ``launchers/lab/bench``.
+The estimates themselves are in ``pvvae/plan``, the checks in ``launchers/doctor``, and
+the benchmarks in ``launchers/bench``.
 """

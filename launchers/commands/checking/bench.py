@@ -6,9 +6,9 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, Protocol
 
 from launchers.arguments import add_command
-from launchers.lab.bench import flop_count, metrics, optimizations, tiles, vae
-from launchers.lab.bench.data import loader, packing, scenes
-from launchers.lab.bench.training import latte, loop, options, planned, quality, startup, step
+from launchers.bench import flop_count, metrics, optimizations, tiles, vae
+from launchers.bench.data import loader, packing, scenes
+from launchers.bench.training import latte, loop, options, planned, quality, startup, step
 from launchers.outputs import add_overwrite, check_output
 
 if TYPE_CHECKING:
@@ -20,7 +20,7 @@ A ratio a/b above 1 means that a is faster. --json writes {"ratios": {"a/b": ...
 
 
 class Bench(Protocol):
-    """The interface of a benchmark module in ``launchers.lab.bench``."""
+    """The interface of a benchmark module in ``launchers.bench``."""
 
     HELP: str
     EXAMPLE: str

@@ -222,7 +222,7 @@ def _accelerator(arguments: argparse.Namespace) -> int:
     import dataclasses
     import json
 
-    from launchers.lab.gpu_checks.runner import named, run_checks
+    from launchers.gpu_checks.runner import named, run_checks
 
     if arguments.config is not None:
         raise ConfigError("doctor: --accelerator takes no config; give one of them")
@@ -247,7 +247,7 @@ def _accelerator(arguments: argparse.Namespace) -> int:
         plain = {name: found and dataclasses.asdict(found) for name, found in results.items()}
         print(json.dumps(plain, indent=1))
     if arguments.pages is not None:
-        from launchers.lab.gpu_checks.results import pages, read_results
+        from launchers.gpu_checks.results import pages, read_results
         from pvvae.files import write_text
 
         arguments.pages.mkdir(parents=True, exist_ok=True)
@@ -270,7 +270,7 @@ def _wanted(arguments: argparse.Namespace) -> Wanted:
     from launchers.doctor.config_requirements import wanted_by, with_plan
     from launchers.doctor.devices import processes_here
     from launchers.planned_items import clip_encoder
-    from pvvae.workflows.plan import FRACTION
+    from pvvae.plan import FRACTION
     from stages import decoder_finetune, program
 
     _, config = program.load(arguments.config, arguments.overrides)

@@ -58,9 +58,9 @@ def _dry(arguments: argparse.Namespace) -> int:
     from tempfile import TemporaryDirectory
 
     from pvvae.engine import pretend
-    from pvvae.workflows.plan.stage import stage_of
-    from pvvae.workflows.plan.table import dry_run_text
-    from pvvae.workflows.plan.trials.dry_run import dry_run
+    from pvvae.plan.stage import stage_of
+    from pvvae.plan.table import dry_run_text
+    from pvvae.plan.trials.dry_run import dry_run
     from stages import decoder_finetune, program
 
     _, config = program.load(arguments.config, arguments.overrides)

@@ -10,12 +10,12 @@ from arch.ranges import Count, Positive, Range
 from launchers.arguments import add_command, add_overrides, number
 from launchers.shipped_configs import config_named
 from pvvae.errors import ConfigError
-from pvvae.workflows.plan import FRACTION
+from pvvae.plan import FRACTION
 
 if TYPE_CHECKING:
     from launchers.arguments import Commands
     from launchers.jobs.command import StageCommand
-    from pvvae.workflows.plan.plan import Machines
+    from pvvae.plan.plan import Machines
 
 ENCODED = """
   Latents   Encoded on the way by the VAE in fp32, at the same part of {fp32:.0f} TFLOP/s. Its
@@ -141,7 +141,7 @@ def _measure(arguments: argparse.Namespace, config: object) -> int:
     from launchers.tuning.choice import measure_into_file
     from launchers.tuning.group import Group
     from pvvae.config import encode, read_overrides
-    from pvvae.workflows.plan.trials.synthetic_data import Training
+    from pvvae.plan.trials.synthetic_data import Training
 
     if (arguments.nodes or 1) > 1 or arguments.device or arguments.fraction:
         raise ConfigError(
@@ -194,10 +194,10 @@ def _plan(arguments: argparse.Namespace) -> int:
 
     from launchers.planned_items import clip_encoder, planned_items
     from pvvae.denoiser.config import DenoiserTrainingConfig
-    from pvvae.workflows.plan import encoding_and_sampling, table
-    from pvvae.workflows.plan.measured import measured_step
-    from pvvae.workflows.plan.plan import make_plan
-    from pvvae.workflows.plan.stage import stage_of
+    from pvvae.plan import encoding_and_sampling, table
+    from pvvae.plan.measured import measured_step
+    from pvvae.plan.plan import make_plan
+    from pvvae.plan.stage import stage_of
     from stages import decoder_finetune, program
 
     _, config = program.load(arguments.config, arguments.overrides)
@@ -245,12 +245,12 @@ def _fitted(page: str) -> str:
 
 def _machines(arguments: argparse.Namespace, config: object) -> Machines:
     fraction = FRACTION if arguments.fraction is None else arguments.fraction
+    from pvvae.plan.loader import Cpus
+    from pvvae.plan.measured import device_in, measurements
+    from pvvae.plan.plan import Machines
+    from pvvae.plan.stage import usual_machines
+    from pvvae.plan.trials.synthetic_data import Training
     from pvvae.training.monitoring.gpus import device_named
-    from pvvae.workflows.plan.loader import Cpus
-    from pvvae.workflows.plan.measured import device_in, measurements
-    from pvvae.workflows.plan.plan import Machines
-    from pvvae.workflows.plan.stage import usual_machines
-    from pvvae.workflows.plan.trials.synthetic_data import Training
 
     device = device_named(arguments.device or "h800")
     nodes, gpus = usual_machines(config)

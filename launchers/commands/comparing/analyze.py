@@ -5,8 +5,8 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from arch.ranges import Count, Length, Seed, Several
+from launchers.analysis_options import add_clips, claim_pages, clips_of, labels_of, vaes_of
 from launchers.arguments import GOES_ON, add_command, number
-from launchers.lab.analysis_options import add_clips, claim_pages, clips_of, labels_of, vaes_of
 from launchers.outputs import add_overwrite, check_output, claim_folder
 from launchers.shipped_configs import config_named
 from pvvae.errors import ConfigError
@@ -196,9 +196,9 @@ def add(commands: Commands) -> None:
 def _latents(arguments: argparse.Namespace) -> int:
     claim_pages(arguments, "analyze latents", ["index.html", "analysis.json", "pictures"])
 
-    from pvvae.workflows.lab.latents.analysis import analyse_latents, forget
-    from pvvae.workflows.lab.latents.page import text_table, write_page
-    from pvvae.workflows.lab.latents.pictures import component_pictures, pictures, write_pictures
+    from pvvae.lab.latents.analysis import analyse_latents, forget
+    from pvvae.lab.latents.page import text_table, write_page
+    from pvvae.lab.latents.pictures import component_pictures, pictures, write_pictures
 
     sources = vaes_of(arguments)
     clips = clips_of(arguments)
@@ -219,9 +219,9 @@ def _latents(arguments: argparse.Namespace) -> int:
 def _prediction(arguments: argparse.Namespace) -> int:
     claim_pages(arguments, "analyze prediction", ["index.html", "analysis.json", "films"])
 
-    from pvvae.workflows.lab.latents.analysis import forget
-    from pvvae.workflows.lab.prediction.analysis import analyse_prediction
-    from pvvae.workflows.lab.prediction.page import films, text_table, write_films, write_page
+    from pvvae.lab.latents.analysis import forget
+    from pvvae.lab.prediction.analysis import analyse_prediction
+    from pvvae.lab.prediction.page import films, text_table, write_films, write_page
 
     sources = vaes_of(arguments)
     clips = clips_of(arguments)
@@ -245,7 +245,7 @@ def _paths(arguments: argparse.Namespace) -> int:
 
     from pvvae.denoiser.rectified_flow import SamplerConfig
     from pvvae.files import write_json
-    from pvvae.workflows.lab.latents.sampling_paths import analyse_paths
+    from pvvae.lab.latents.sampling_paths import analyse_paths
 
     found = analyse_paths(
         dict(zip(labels, arguments.runs, strict=True)),
@@ -268,8 +268,8 @@ def _paths(arguments: argparse.Namespace) -> int:
 
 
 def _predictors(arguments: argparse.Namespace) -> int:
-    from pvvae.workflows.lab.predictors.analysis import gather
-    from pvvae.workflows.lab.predictors.page import FILE, PAGE, predictors, text_table, write_page
+    from pvvae.lab.predictors.analysis import gather
+    from pvvae.lab.predictors.page import FILE, PAGE, predictors, text_table, write_page
 
     if arguments.out.is_file():
         raise ConfigError(f"--out: {arguments.out} is a file; name a folder")

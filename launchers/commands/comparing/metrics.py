@@ -9,7 +9,7 @@ from launchers.arguments import GOES_ON, add_command, in_range, number, rows_and
 from launchers.outputs import add_overwrite, check_ending, check_output
 from pvvae.accelerator import driver_error_line
 from pvvae.errors import ConfigError
-from pvvae.workflows.evaluate.folder_comparison.settings import (
+from pvvae.evaluate.folder_comparison.settings import (
     FIRST16,
     METRICS,
     OF_PAIRS,
@@ -143,13 +143,13 @@ def _metrics(arguments: argparse.Namespace) -> int:
             sources = [question.real, question.generated, question.i3d, question.c3d]
             check_output(out, sources=sources, overwrite=arguments.overwrite)
 
-    from pvvae.workflows.evaluate.folder_comparison.clips import table
-    from pvvae.workflows.evaluate.folder_comparison.comparison import measure_sets
+    from pvvae.evaluate.folder_comparison.clips import table
+    from pvvae.evaluate.folder_comparison.comparison import measure_sets
 
     results = measure_sets(question, device=_device(arguments.device), out=arguments.json)
     print(table(results))
     if arguments.html is not None:
-        from pvvae.workflows.artefacts.page_section import write_artefact_page
+        from pvvae.artefacts.page_section import write_artefact_page
 
         title = f"{question.generated.resolve().name} against {question.real.resolve().name}"
         write_artefact_page(arguments.html, results.facts["artefacts"], title=title)

@@ -6,6 +6,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from arch.ranges import Count, Length, Number, Positive, Several, Share, Steps
+from launchers.analysis_options import add_clips, claim_pages, clips_of, sources_of, vaes_of
 from launchers.arguments import (
     GOES_ON,
     RunCommand,
@@ -14,15 +15,14 @@ from launchers.arguments import (
     number,
     rows_and_columns,
 )
-from launchers.lab.analysis_options import add_clips, claim_pages, clips_of, sources_of, vaes_of
 
 if TYPE_CHECKING:
     from launchers.arguments import Commands, Parser
+    from pvvae.lab.data_sets import Split
+    from pvvae.lab.probes.features import FeatureSource
+    from pvvae.lab.probes.tasks import ProbeTask
+    from pvvae.lab.probes.training import ProbeQuestion
     from pvvae.metrics.results import Results
-    from pvvae.workflows.lab.data_sets import Split
-    from pvvae.workflows.lab.probes.features import FeatureSource
-    from pvvae.workflows.lab.probes.tasks import ProbeTask
-    from pvvae.workflows.lab.probes.training import ProbeQuestion
 
 # --- Options and steps that the probes share
 
@@ -130,7 +130,7 @@ def probed_sources(arguments: argparse.Namespace) -> list[list[FeatureSource]]:
     Raises:
         ConfigError: if a network cannot be loaded, has no such block, or cannot process the clips.
     """
-    from pvvae.workflows.lab.probes.features import DEFAULT_TIME, PixelFeatures, open_sources
+    from pvvae.lab.probes.features import DEFAULT_TIME, PixelFeatures, open_sources
 
     found = [
         open_sources(
@@ -154,8 +154,8 @@ def question_of(arguments: argparse.Namespace, task: ProbeTask) -> ProbeQuestion
     Raises:
         ConfigError: if there are no clips that can be used.
     """
-    from pvvae.workflows.lab.probes.head import HeadConfig
-    from pvvae.workflows.lab.probes.training import ProbeQuestion
+    from pvvae.lab.probes.head import HeadConfig
+    from pvvae.lab.probes.training import ProbeQuestion
 
     parts: tuple[Split | None, Split | None] = (None, None)
     if arguments.train.resolve() == arguments.clips.resolve():
@@ -192,9 +192,9 @@ def report(sources: Sequence[Sequence[FeatureSource]], question: ProbeQuestion, 
     Raises:
         ConfigError: if clips or sources do not fit, or a file cannot be written.
     """
-    from pvvae.workflows.lab.latents.analysis import forget
-    from pvvae.workflows.lab.probes.pages import write_page
-    from pvvae.workflows.lab.probes.training import probe_trained
+    from pvvae.lab.latents.analysis import forget
+    from pvvae.lab.probes.pages import write_page
+    from pvvae.lab.probes.training import probe_trained
 
     found = probe_trained(sources, question, out)
     text, page = write_page(found, question, out)
@@ -337,7 +337,7 @@ def add(commands: Commands) -> None:
 def _flow(arguments: argparse.Namespace) -> int:
     claim_probe(arguments)
 
-    from pvvae.workflows.lab.probes.tasks import FlowTask
+    from pvvae.lab.probes.tasks import FlowTask
 
     sources = probed_sources(arguments)
     return report(sources, question_of(arguments, FlowTask()), arguments.out)
@@ -346,8 +346,8 @@ def _flow(arguments: argparse.Namespace) -> int:
 def _next_frame(arguments: argparse.Namespace) -> int:
     claim_probe(arguments)
 
-    from pvvae.workflows.lab.probes.features import frames_seen
-    from pvvae.workflows.lab.probes.tasks import NextFrameTask
+    from pvvae.lab.probes.features import frames_seen
+    from pvvae.lab.probes.tasks import NextFrameTask
 
     sources = probed_sources(arguments)
     observed = frames_seen([each[0] for each in sources], arguments.frames)
@@ -357,7 +357,7 @@ def _next_frame(arguments: argparse.Namespace) -> int:
 def _tracking(arguments: argparse.Namespace) -> int:
     claim_probe(arguments)
 
-    from pvvae.workflows.lab.probes.tracking import TrackingTask
+    from pvvae.lab.probes.tracking import TrackingTask
 
     sources = probed_sources(arguments)
     return report(sources, question_of(arguments, TrackingTask()), arguments.out)
@@ -366,9 +366,9 @@ def _tracking(arguments: argparse.Namespace) -> int:
 def _tracers(arguments: argparse.Namespace) -> int:
     claim_pages(arguments, "probe tracers", WRITTEN)
 
-    from pvvae.workflows.lab.latents.analysis import forget
-    from pvvae.workflows.lab.probes.pages import write_tracer_page
-    from pvvae.workflows.lab.probes.tracers import TracerConfig, probe_tracers
+    from pvvae.lab.latents.analysis import forget
+    from pvvae.lab.probes.pages import write_tracer_page
+    from pvvae.lab.probes.tracers import TracerConfig, probe_tracers
 
     sources, clips = vaes_of(arguments), clips_of(arguments)
     found = probe_tracers(

@@ -225,9 +225,9 @@ def _study(arguments: argparse.Namespace) -> int:
     from launchers.studies.request import read, taken
     from pvvae.config.overrides import write_override
     from pvvae.files import can_write
-    from pvvae.workflows.study.answerable import unseen_data
-    from pvvae.workflows.study.answers.learning_rates import short_sweep_warnings
-    from pvvae.workflows.study.spec.expansion import RUNS
+    from pvvae.study.answerable import unseen_data
+    from pvvae.study.answers.learning_rates import short_sweep_warnings
+    from pvvae.study.spec.expansion import RUNS
 
     overrides = list(arguments.overrides)
     if arguments.at_once is not None:
@@ -381,8 +381,8 @@ def _without_stored(asked: StudyRequest, file: TextIO) -> StudyRequest:
     from dataclasses import replace
 
     from launchers.closing import counted
-    from pvvae.workflows.study.outcomes import OUTCOMES
-    from pvvae.workflows.study.runs.gathering import stored_cells
+    from pvvae.study.outcomes import OUTCOMES
+    from pvvae.study.runs.gathering import stored_cells
 
     stored = stored_cells(asked.study, asked.whole.cells)
     cells = tuple(cell for cell in asked.expansion.cells if cell.name not in stored)
@@ -429,7 +429,7 @@ def _shortcomings(asked: StudyRequest, *, pilot: bool) -> list[str]:
     Raises:
         ConfigError: if there is one, unless the study is a pilot or has already begun.
     """
-    from pvvae.workflows.study.answerable import shortcomings
+    from pvvae.study.answerable import shortcomings
 
     # --seeds may run a part of the file's seeds now, and the others later.
     found = shortcomings(asked.study, {*asked.study.seeds, *asked.reported.seeds})
@@ -446,7 +446,7 @@ def _fresh(asked: StudyRequest, arguments: argparse.Namespace) -> StudyRequest:
     """
     from dataclasses import replace
 
-    from pvvae.workflows.study.runs.gathering import stale_cells
+    from pvvae.study.runs.gathering import stale_cells
 
     stale = stale_cells(asked.study, asked.whole.cells)
     if not stale or arguments.rerun:
@@ -484,13 +484,13 @@ def _report(asked: StudyRequest, *, mark: bool = False, out: Path | None = None)
     """
     from launchers.studies.show import TrainingFlops
     from pvvae.addresses import is_remote
+    from pvvae.study.cells import cells_of, standing
+    from pvvae.study.outcomes import file_name, read_outcomes, write_outcome
+    from pvvae.study.pages.page import answer_of, write_study_page
+    from pvvae.study.runs.gathering import found_now
+    from pvvae.study.scaling.stored_forecasts import store_forecasts
+    from pvvae.study.spec.law_study import LawStudy
     from pvvae.toy.shapes import BALLS
-    from pvvae.workflows.study.cells import cells_of, standing
-    from pvvae.workflows.study.outcomes import file_name, read_outcomes, write_outcome
-    from pvvae.workflows.study.pages.page import answer_of, write_study_page
-    from pvvae.workflows.study.runs.gathering import found_now
-    from pvvae.workflows.study.scaling.stored_forecasts import store_forecasts
-    from pvvae.workflows.study.spec.law_study import LawStudy
 
     arithmetic = TrainingFlops(out or asked.folder, count_optimizer=asked.study.count_optimizer)
     found = {file_name(one.arm, one.seed): one for one in read_outcomes(asked.folder)}

@@ -7,5 +7,5 @@ HTML report, and ``watch.py`` serves it live. The training loop itself is in ``p
 ``data.py`` declares ``pvvae data`` and its small subcommands. The others are in ``data_prepare.py``
 (packing videos and images), ``data_inspect.py`` (a report on a data set) and ``data_synthetic.py``
 (shapes and scenes). Most options for packing are in ``launchers/packing_options.py``, and the work
-is done in ``pvvae/workflows/prepare``.
+is done in ``pvvae/data/prepare``.
 """

@@ -198,7 +198,7 @@ def _subset(arguments: argparse.Namespace) -> int:
 
 def _samples(arguments: argparse.Namespace) -> int:
     check_data_folder(arguments.out)
-    from pvvae.workflows.prepare.sample_videos import pack_sample_videos
+    from pvvae.data.prepare.sample_videos import pack_sample_videos
 
     return pack_with_progress(
         lambda on_progress: pack_sample_videos(
@@ -231,7 +231,7 @@ def _contents(index: ShardIndex) -> list[str]:
     """Lines that summarize a data set: its size, clip shapes, classes and rejected files."""
     import numpy as np
 
-    from pvvae.workflows.prepare.report import reject_lines
+    from pvvae.data.prepare.report import reject_lines
 
     size = sum(shard.size for shard in index.shards)
     sizes = {

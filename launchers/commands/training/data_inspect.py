@@ -17,11 +17,11 @@ if TYPE_CHECKING:
     from pvvae.data.clips import DataConfig
     from pvvae.data.schedule import MoreData
     from pvvae.data.shards.index import ShardIndex
+    from pvvae.pages.html_shell import Section
+    from pvvae.plan.compute import MicroBatchFlops
+    from pvvae.plan.stage import Stage
+    from pvvae.report.data_set import PricedBucket
     from pvvae.vae.config import VAETrainingConfig
-    from pvvae.workflows.pages.html_shell import Section
-    from pvvae.workflows.plan.compute import MicroBatchFlops
-    from pvvae.workflows.plan.stage import Stage
-    from pvvae.workflows.report.data_set import PricedBucket
 
 MORE = """\
 examples:
@@ -75,7 +75,7 @@ def _run(arguments: argparse.Namespace) -> int:
     made_by = f"pvvae data inspect of {_place(arguments.folder)}"
     claim_folder(arguments.out, made_by, names=["index.html"], overwrite=arguments.overwrite)
 
-    from pvvae.workflows.report.data_set import data_facts_of, write_page
+    from pvvae.report.data_set import data_facts_of, write_page
 
     config, shards = _stage_and_shards(arguments)
     folders = {Path(folder).name: folder for folder in _sides(shards)}
@@ -147,7 +147,7 @@ def _stage_and_shards(arguments: argparse.Namespace) -> tuple[Any, Path | str]:
 
 def _fed(config: Any, shown: ShardIndex) -> list[Section]:
     """The section with the clips that the stage takes from the inspected data, if it can."""
-    from pvvae.workflows.report.fed_clips import SHOWN, FedClip, fed_section, training_clips
+    from pvvae.report.fed_clips import SHOWN, FedClip, fed_section, training_clips
 
     try:
         if hasattr(config, "data"):
@@ -175,9 +175,9 @@ def _place(folder: Path | str) -> str:
 
 def _priced(config: VAETrainingConfig) -> tuple[DataConfig, list[PricedBucket], str]:
     """A config's data section, its buckets with their FLOPs, and a sentence on load balance."""
-    from pvvae.workflows.plan.compute import micro_batch_flops
-    from pvvae.workflows.plan.stage import stage_of
-    from pvvae.workflows.report.data_set import PricedBucket
+    from pvvae.plan.compute import micro_batch_flops
+    from pvvae.plan.stage import stage_of
+    from pvvae.report.data_set import PricedBucket
     from stages import decoder_finetune
 
     freeze = isinstance(config, decoder_finetune.Config)
@@ -191,8 +191,8 @@ def _priced(config: VAETrainingConfig) -> tuple[DataConfig, list[PricedBucket], 
 
 def _balance(stage: Stage, flops: list[MicroBatchFlops]) -> str:
     """A sentence on the load balance if each sequence-parallel group has one micro-batch."""
-    from pvvae.workflows.plan.compute import step_flops
-    from pvvae.workflows.report.data_set import balance
+    from pvvae.plan.compute import step_flops
+    from pvvae.report.data_set import balance
 
     processes = stage.micro_batches * stage.sp_size
     own, one_bucket = (

@@ -19,9 +19,9 @@ if TYPE_CHECKING:
     from tqdm import tqdm
 
     from launchers.arguments import Commands
-    from pvvae.workflows.prepare.forecast import Forecast
-    from pvvae.workflows.prepare.headers import Header
-    from pvvae.workflows.prepare.report import PackReport
+    from pvvae.data.prepare.forecast import Forecast
+    from pvvae.data.prepare.headers import Header
+    from pvvae.data.prepare.report import PackReport
 
 
 COLUMNS = (
@@ -36,7 +36,7 @@ COLUMNS = (
     "video",
     "caption",
 )
-"""The roles of a table's columns; see ``pvvae.workflows.prepare.layouts.table.Columns``."""
+"""The roles of a table's columns; see ``pvvae.data.prepare.layouts.table.Columns``."""
 RULES = """\
 A folder's name is the class of the files in it. Identical files are never split between training
 and held-out data. To continue an interrupted command, run it again; it also adds new videos and
@@ -163,9 +163,9 @@ def _run(arguments: argparse.Namespace) -> int:
     check_data_folder(arguments.out, sources=[arguments.source])
 
     from launchers.recipe.prepared import list_sources
+    from pvvae.data.prepare.pack import pack
     from pvvae.distributed import visible_cores
     from pvvae.run.progress import PLACE, say
-    from pvvae.workflows.prepare.pack import pack
 
     if arguments.check == "headers":
         arguments.usual = {}  # cuts are only seen in frames; the report says so

@@ -88,7 +88,7 @@ def add_shapes(commands: Commands) -> None:
 
 def _draw_shapes(arguments: argparse.Namespace) -> int:
     check_data_folder(arguments.out)
-    from pvvae.workflows.prepare.toy_shards import write_shapes
+    from pvvae.data.prepare.toy_shards import write_shapes
 
     a = arguments
     size = f"{a.side} x {a.side} pixels"
@@ -211,10 +211,10 @@ def add_scenes(commands: Commands) -> None:
 
 def _draw_scenes(arguments: argparse.Namespace) -> int:
     check_data_folder(arguments.out)
+    from pvvae.lab.scenes.pictures import packaged_pictures, pictures_in
+    from pvvae.lab.scenes.scene import KINDS, SceneSettings
+    from pvvae.lab.scenes.shards import SceneSet, write_scenes
     from pvvae.run.progress import progress
-    from pvvae.workflows.lab.scenes.pictures import packaged_pictures, pictures_in
-    from pvvae.workflows.lab.scenes.scene import KINDS, SceneSettings
-    from pvvae.workflows.lab.scenes.shards import SceneSet, write_scenes
 
     a = arguments
     height, width = rows_and_columns("--size", a.size)

@@ -59,7 +59,7 @@ def _report(arguments: argparse.Namespace) -> int:
         if folder is not None:
             claim_folder(folder, made_by, names=[name], overwrite=arguments.overwrite)
 
-    from pvvae.workflows.report import build_report, write_plots
+    from pvvae.report import build_report, write_plots
 
     for path in write_plots(arguments.runs, arguments.plots) if arguments.plots else ():
         print(path)

@@ -65,7 +65,7 @@ def add(commands: Commands) -> None:
 
 def _watch(arguments: argparse.Namespace) -> int:
     from pvvae.errors import ConfigError
-    from pvvae.workflows.report.runs.live import serve
+    from pvvae.report.runs.live import serve
 
     if not arguments.runs.is_dir():
         raise ConfigError(

@@ -96,8 +96,8 @@ def _demo(arguments: argparse.Namespace) -> int:
 
 
 def _page(box: Box, arguments: argparse.Namespace) -> int:
-    from pvvae.workflows.lab.demo.networks import cast_after, cast_of
-    from pvvae.workflows.lab.demo.page import demonstrate
+    from pvvae.lab.demo.networks import cast_after, cast_of
+    from pvvae.lab.demo.page import demonstrate
 
     began, out, after = time.monotonic(), arguments.out, arguments.after
     path = out / "index.html"
@@ -119,8 +119,8 @@ def _page(box: Box, arguments: argparse.Namespace) -> int:
 
 
 def _pictures(box: Box, arguments: argparse.Namespace) -> int:
-    from pvvae.workflows.lab.demo.networks import cast_of
-    from pvvae.workflows.lab.demo.pictures import NAMES, write_pictures
+    from pvvae.lab.demo.networks import cast_of
+    from pvvae.lab.demo.pictures import NAMES, write_pictures
 
     folder = arguments.pictures
     made_by = f"pvvae demo --pictures of {_named(arguments)}"

@@ -128,7 +128,7 @@ def _write_vae(arguments: argparse.Namespace, folder: Path) -> tuple[str, str]:
     """Export a VAE to ``folder``, and return its model card and the commit message."""
     from pvvae.autoencoder import Autoencoder
     from pvvae.pretrained.runs import checkpoint_of
-    from pvvae.workflows.report.model_cards import model_card
+    from pvvae.report.model_cards import model_card
 
     run = arguments.run
     step = checkpoint_of(run, arguments.step).step
@@ -143,8 +143,8 @@ def _write_generator(arguments: argparse.Namespace, folder: Path) -> tuple[str, 
     """Export a generator's pipeline to ``folder``; return its model card and commit message."""
     from pvvae.denoiser.generator import export_generator, open_as_scored
     from pvvae.pretrained.runs import checkpoint_of
+    from pvvae.report.model_cards import generator_card
     from pvvae.run.folder import is_run
-    from pvvae.workflows.report.model_cards import generator_card
 
     a, generator = arguments, open_as_scored(arguments.run, vae=arguments.vae)
     run = Path(generator.name)

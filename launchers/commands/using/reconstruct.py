@@ -25,14 +25,14 @@ if TYPE_CHECKING:
     from tqdm import tqdm
 
     from launchers.arguments import Commands
+    from pvvae.artefacts.watcher import ArtefactWatcher
     from pvvae.autoencoder import Autoencoder
     from pvvae.autoencoder.long_video import Frames, Rebuilder
     from pvvae.autoencoder.tiling import Tiling
     from pvvae.data.video.timeline import Timeline
     from pvvae.model import PredictiveVAE
+    from pvvae.plan.reconstruction import Cuts, ReconstructionMemory
     from pvvae.pretrained.stored_facts import WeightFacts
-    from pvvae.workflows.artefacts.watcher import ArtefactWatcher
-    from pvvae.workflows.plan.reconstruction import Cuts, ReconstructionMemory
 
 EXAMPLE = """\
 examples:
@@ -166,7 +166,7 @@ def _one_video(
     arguments: argparse.Namespace, timeline: Timeline, vae: PredictiveVAE, facts: WeightFacts
 ) -> _Scores:
     """Reconstruct ``arguments.video`` into ``arguments.out``."""
-    from pvvae.workflows.plan.reconstruction import Cuts, ReconstructionMemory
+    from pvvae.plan.reconstruction import Cuts, ReconstructionMemory
 
     frame, context = _frame_size(arguments.video), timeline.frames
     if facts.trained_frames and not arguments.whole_past:
@@ -289,11 +289,11 @@ def _write(arguments: argparse.Namespace, rebuilder: Rebuilder, timeline: Timeli
     """Write the reconstruction, and score it before it is compressed."""
     import torch
 
+    from pvvae.artefacts.watcher import ArtefactWatcher
     from pvvae.autoencoder.long_video import psnr_of_levels, unit
     from pvvae.data.video.video import iterate_video, write_video
     from pvvae.metrics.pixel_errors import flat_frames, frame_ssim, inflation
     from pvvae.run.progress import progress
-    from pvvae.workflows.artefacts.watcher import ArtefactWatcher
 
     flat: list[bool] = []
     watcher = ArtefactWatcher(**rebuilder.borders(_frame_size(arguments.video))._asdict())
@@ -335,13 +335,13 @@ def _frame_size(video: Path) -> tuple[int, int]:
 
 
 def _report_artefacts(arguments: argparse.Namespace, watcher: ArtefactWatcher) -> None:
-    from pvvae.workflows.artefacts.summary import of_video
+    from pvvae.artefacts.summary import of_video
 
     found = of_video(watcher)
     for sentence in found.sentences:
         print(sentence)
     if arguments.html is not None:
-        from pvvae.workflows.artefacts.page_section import write_artefact_page
+        from pvvae.artefacts.page_section import write_artefact_page
 
         write_artefact_page(arguments.html, found.facts, title=arguments.video.name)
         print(f"{arguments.html}: a crop or a plot of each artefact")
@@ -424,8 +424,8 @@ def _network_config(source: Path) -> dict[str, Any]:
 
 def _targets(arguments: argparse.Namespace) -> dict[Path, Path]:
     """The folder's videos, each with the file that its reconstruction may be written to."""
+    from pvvae.data.prepare.sources import told, tree_of
     from pvvae.data.video.video import VIDEO_SUFFIXES
-    from pvvae.workflows.prepare.sources import told, tree_of
 
     folder, out = arguments.video, arguments.out
     if arguments.html is not None:
@@ -455,7 +455,7 @@ def _targets(arguments: argparse.Namespace) -> dict[Path, Path]:
 
 def _row(scores: _Scores) -> dict[str, Any]:
     """A video's row in the table of scores."""
-    from pvvae.workflows.artefacts.summary import of_video
+    from pvvae.artefacts.summary import of_video
 
     found = of_video(scores.watcher)
     notes = [*found.sentences[: len(found.facts["findings"])], scores.caveat or ""]
@@ -541,8 +541,8 @@ def _check_memory(
     tiling: Tiling | None,
 ) -> None:
     """Refuse a ``clip`` (T, H, W) whose pixels do not fit, and warn if the network may not."""
+    from pvvae.plan.reconstruction import Cuts, ReconstructionMemory
     from pvvae.run.progress import say
-    from pvvae.workflows.plan.reconstruction import Cuts, ReconstructionMemory
 
     frames, height, width = clip
     room, pixels = memory_budget.room(None), PIXEL_BYTES * frames * height * width

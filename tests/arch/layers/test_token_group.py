@@ -5,7 +5,7 @@ import torch
 
 from arch.interface import Shareable
 from arch.layers.token_group import TokenGroup, check_heads
-from launchers.lab.gpu_checks.comparing import fresh
+from launchers.gpu_checks.comparing import fresh
 from tests.support.tiny import backbone_configs, denoiser_config
 
 

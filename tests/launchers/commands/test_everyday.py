@@ -15,13 +15,13 @@ from safetensors.torch import save_file
 from launchers import cli
 from pvvae.autoencoder import Autoencoder
 from pvvae.data.clips import DataConfig, TrainingClips
+from pvvae.data.prepare.pack import pack
 from pvvae.data.schedule import Bucket
 from pvvae.data.video.pixels import to_uint8
 from pvvae.data.video.video import probe, read_video, write_video
 from pvvae.errors import ConfigError
 from pvvae.run.folder import read_config
 from pvvae.toy.shapes import ball_clips
-from pvvae.workflows.prepare.pack import pack
 from tests.launchers.conftest import run_folder
 from tests.support.corners import centre, red_spot
 from tests.support.processes import ROOT

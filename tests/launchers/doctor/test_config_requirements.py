@@ -5,7 +5,7 @@ from pathlib import Path
 import pytest
 
 from launchers.doctor.config_requirements import stage, time_left, wanted_by, with_plan
-from pvvae.workflows.plan import FRACTION
+from pvvae.plan import FRACTION
 from stages import program
 from tests.support.processes import ROOT
 

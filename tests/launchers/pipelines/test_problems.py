@@ -21,9 +21,9 @@ from launchers.slurm.client import Node, gpus_in
 from launchers.slurm.site import Partition, Site
 from pvvae.errors import ConfigError
 from pvvae.files import write_json
+from pvvae.plan import cost as cost_module
 from pvvae.pretrained import hub_cache
 from pvvae.training.monitoring.gpus import DEVICES
-from pvvae.workflows.plan import cost as cost_module
 from tests.support.processes import ROOT
 
 GPUS = {"nodes": 1, "gpus-per-node": 2}

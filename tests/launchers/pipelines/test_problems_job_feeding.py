@@ -15,10 +15,10 @@ from launchers.pipelines.pipeline import read_pipeline
 from launchers.pipelines.problems import problems_of, starving_warning
 from launchers.slurm.client import Node
 from launchers.slurm.resources import NodeCpus, cpus_of_job, cpus_of_smallest
+from pvvae.plan import loader
+from pvvae.plan.cost import Cost
+from pvvae.plan.loader import Cpus
 from pvvae.training.monitoring.gpus import DEVICES
-from pvvae.workflows.plan import loader
-from pvvae.workflows.plan.cost import Cost
-from pvvae.workflows.plan.loader import Cpus
 
 
 @pytest.fixture

@@ -10,8 +10,8 @@ from launchers.recipe.passes import data_use, memorising_warning
 from launchers.studies.request import read
 from pvvae.config.codec import SHIPPED_CONFIGS
 from pvvae.errors import ConfigError
-from pvvae.workflows.evaluate.clip_set import evaluation_clips
-from pvvae.workflows.plan.loader import StoredClips
+from pvvae.evaluate.clip_set import evaluation_clips
+from pvvae.plan.loader import StoredClips
 from stages import program
 from tests.launchers.recipe.conftest import configs_of, paper
 from tests.support.numbered import numbers_in, write_numbered

@@ -16,7 +16,7 @@ from pvvae.data.clips import TrainingClips
 from pvvae.data.held_out import HeldOutClips
 from pvvae.data.shards.index import ShardIndex
 from pvvae.data.video.pixels import to_uint8
-from pvvae.workflows.evaluate.clip_set import EvaluationClips
+from pvvae.evaluate.clip_set import EvaluationClips
 from tests.launchers.recipe.conftest import configs_of, paper
 from tests.pvvae.metrics.small_i3d import small_i3d
 from tests.stages.flat_project import clips, train

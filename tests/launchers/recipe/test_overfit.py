@@ -11,12 +11,12 @@ from launchers.pipelines.pipeline import read_pipeline
 from launchers.studies.request import read
 from pvvae.config.codec import SHIPPED_CONFIGS
 from pvvae.data.held_out import held_out_clips
+from pvvae.data.prepare import easy_clips
+from pvvae.data.prepare.easy_clips import PickedClips
+from pvvae.data.prepare.settings import PackSettings
 from pvvae.data.video.video import write_video
 from pvvae.errors import ConfigError
 from pvvae.metrics.recall import recall
-from pvvae.workflows.prepare import easy_clips
-from pvvae.workflows.prepare.easy_clips import PickedClips
-from pvvae.workflows.prepare.settings import PackSettings
 from stages import pick_clips
 from tests.launchers.recipe.conftest import configs_of, paper
 

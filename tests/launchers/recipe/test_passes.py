@@ -8,8 +8,8 @@ from launchers import cli
 from launchers.jobs.preparation import preparation_of
 from launchers.planned_items import planned_items
 from launchers.recipe.passes import data_use, memorising_warning
+from pvvae.plan.plan import Machines
 from pvvae.training.monitoring.gpus import DEVICES
-from pvvae.workflows.plan.plan import Machines
 from tests.launchers.recipe.conftest import configs_of, paper, write_videos
 
 

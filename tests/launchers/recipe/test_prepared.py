@@ -4,8 +4,8 @@ import pytest
 
 from launchers import cli
 from launchers.recipe import prepared
+from pvvae.data.prepare import pack
 from pvvae.data.shards.index import ShardIndex
-from pvvae.workflows.prepare import pack
 from tests.launchers.recipe.conftest import paper, write_videos
 
 

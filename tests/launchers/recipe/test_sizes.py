@@ -6,7 +6,7 @@ from launchers.recipe.sizes import LADDER
 from pvvae import config as codec
 from pvvae.config.codec import SHIPPED_CONFIGS
 from pvvae.errors import ConfigError
-from pvvae.workflows.plan.compute import total_flops
+from pvvae.plan.compute import total_flops
 from tests.launchers.recipe.conftest import configs_of, paper
 
 VAE = ("image_pretrain", "predictive", "decoder_finetune")

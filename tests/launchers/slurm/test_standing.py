@@ -9,7 +9,7 @@ import pytest
 from launchers import cli
 from launchers.slurm import standing
 from pvvae.files import write_json, write_text
-from pvvae.workflows.study.runs.journal import Attempt, Journal
+from pvvae.study.runs.journal import Attempt, Journal
 
 PROGRAMS = {
     "squeue": """case "$*" in *states=all*) cat remembered ;; *%P*) echo '1|short' ;;

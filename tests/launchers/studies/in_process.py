@@ -6,7 +6,7 @@ from launchers.jobs.command import ConsoleCommand
 from launchers.studies import local
 from launchers.studies.attempt import MISTAKE, Ended, last_word
 from pvvae.errors import ConfigError
-from pvvae.workflows.study.outcomes import mark_complete
+from pvvae.study.outcomes import mark_complete
 from stages import program
 
 

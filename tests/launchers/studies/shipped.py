@@ -1,7 +1,7 @@
 """Reading the shipped studies, and the toy studies of the tests."""
 
 from launchers.studies.request import StudyRequest, read
-from pvvae.workflows.study.spec.expansion import Trial
+from pvvae.study.spec.expansion import Trial
 from tests.support.tiny import study_file
 
 

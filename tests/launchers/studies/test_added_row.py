@@ -10,8 +10,8 @@ from launchers import cli
 from launchers.studies.request import read
 from launchers.studies.resolver import Resolver
 from pvvae.run.folder import read_metrics
-from pvvae.workflows.study.cells import cells_of
-from pvvae.workflows.study.outcomes import read_outcomes
+from pvvae.study.cells import cells_of
+from pvvae.study.outcomes import read_outcomes
 from tests.launchers.studies.in_process import run_in_this_process
 from tests.support.tiny import study_file
 

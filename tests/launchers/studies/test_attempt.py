@@ -6,7 +6,7 @@ from typing import Any
 
 from launchers.studies.attempt import MISTAKE, attempt
 from launchers.studies.request import StudyRequest
-from pvvae.workflows.study.runs.gathering import is_done
+from pvvae.study.runs.gathering import is_done
 
 
 def clips(

@@ -17,10 +17,10 @@ from launchers.studies.request import StudyRequest
 from pvvae.errors import ConfigError
 from pvvae.files import write_json
 from pvvae.formats import stamp
-from pvvae.workflows.study.outcomes import MARK
-from pvvae.workflows.study.runs.gathering import settle
-from pvvae.workflows.study.runs.journal import BEGAN, JOURNAL, Journal
-from pvvae.workflows.study.spec.expansion import Task
+from pvvae.study.outcomes import MARK
+from pvvae.study.runs.gathering import settle
+from pvvae.study.runs.journal import BEGAN, JOURNAL, Journal
+from pvvae.study.spec.expansion import Task
 from stages import program
 
 Ask = Callable[..., StudyRequest]

@@ -8,7 +8,7 @@ import pytest
 from launchers import cli
 from launchers.studies.request import read
 from pvvae.run.folder import read_config
-from pvvae.workflows.study.outcomes import read_outcomes
+from pvvae.study.outcomes import read_outcomes
 from tests.launchers.studies.in_process import run_in_this_process
 from tests.launchers.studies.shipped import cells
 from tests.launchers.studies.waves import write_waves

@@ -10,7 +10,7 @@ from launchers import cli
 from launchers.recipe.sizes import LADDER
 from launchers.studies.request import read
 from pvvae.errors import ConfigError
-from pvvae.workflows.study.outcomes import read_outcomes
+from pvvae.study.outcomes import read_outcomes
 from stages import program
 from tests.launchers.studies.in_process import run_in_this_process
 from tests.launchers.studies.shipped import cells

@@ -7,7 +7,7 @@ import pytest
 
 from launchers import cli
 from launchers.studies.request import read
-from pvvae.workflows.study.outcomes import Outcome, write_outcome
+from pvvae.study.outcomes import Outcome, write_outcome
 from tests.support.tiny import CONFIGS
 
 STUDY = CONFIGS / "studies/data_size.yaml"

@@ -12,7 +12,7 @@ from typing import Any
 import pytest
 
 from launchers.studies.request import StudyRequest
-from pvvae.workflows.study.outcomes import read_outcomes
+from pvvae.study.outcomes import read_outcomes
 from tests.support.processes import ROOT
 
 KILLS = 10

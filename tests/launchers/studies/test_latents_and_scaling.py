@@ -11,8 +11,8 @@ from launchers.studies.attempt import array_task
 from pvvae import config as codec
 from pvvae.denoiser import latent_shape
 from pvvae.errors import ConfigError
-from pvvae.workflows.plan.cost import Cost
-from pvvae.workflows.study.answerable import shortcomings
+from pvvae.plan.cost import Cost
+from pvvae.study.answerable import shortcomings
 from tests.launchers.studies.on_slurm import cluster_estimate
 from tests.launchers.studies.shipped import ask, cells
 

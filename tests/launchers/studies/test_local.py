@@ -20,9 +20,9 @@ from launchers.studies.request import StudyRequest
 from launchers.studies.show import plan_lines
 from pvvae.errors import ConfigError
 from pvvae.files import write_json
-from pvvae.workflows.study.outcomes import Outcome, read_outcomes
-from pvvae.workflows.study.runs.gathering import stale_cells
-from pvvae.workflows.study.spec.expansion import Task
+from pvvae.study.outcomes import Outcome, read_outcomes
+from pvvae.study.runs.gathering import stale_cells
+from pvvae.study.spec.expansion import Task
 
 Ask = Callable[..., StudyRequest]
 Plain = dict[str, Any]

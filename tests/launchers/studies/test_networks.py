@@ -15,8 +15,8 @@ from launchers.studies.resolver import CellSets
 from launchers.studies.show import plan_lines
 from pvvae.errors import ConfigError
 from pvvae.run.folder import read_metrics
-from pvvae.workflows.study.outcomes import read_outcomes
-from pvvae.workflows.study.runs.network_facts import row_facts
+from pvvae.study.outcomes import read_outcomes
+from pvvae.study.runs.network_facts import row_facts
 from tests.launchers.studies.own_network import block, edit, write_example, written
 from tests.launchers.studies.shipped import cells
 from tests.launchers.studies.waves import write_waves

@@ -13,9 +13,9 @@ from pvvae import config as codec
 from pvvae.config.overrides import dotted
 from pvvae.errors import ConfigError
 from pvvae.files import write_json
-from pvvae.workflows.study.analysis import analyse, weak_row_warnings
-from pvvae.workflows.study.outcomes import Outcome, read_outcomes, write_outcome
-from pvvae.workflows.study.runs.gathering import stored_cells
+from pvvae.study.analysis import analyse, weak_row_warnings
+from pvvae.study.outcomes import Outcome, read_outcomes, write_outcome
+from pvvae.study.runs.gathering import stored_cells
 from tests.launchers.studies.in_process import run_in_this_process
 from tests.launchers.studies.shipped import cells
 from tests.launchers.studies.waves import write_waves

@@ -8,7 +8,7 @@ import yaml
 from launchers import cli
 from pvvae.config.codec import SHIPPED_CONFIGS
 from pvvae.errors import ConfigError
-from pvvae.workflows.study.scaling import power_law_analysis
+from pvvae.study.scaling import power_law_analysis
 
 
 @pytest.fixture

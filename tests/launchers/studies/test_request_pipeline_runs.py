@@ -5,7 +5,7 @@ import shutil
 import pytest
 
 from launchers import cli
-from pvvae.workflows.study.outcomes import read_outcomes
+from pvvae.study.outcomes import read_outcomes
 from stages import program
 from tests.launchers.studies.in_process import run_in_this_process
 

@@ -7,7 +7,7 @@ import pytest
 from launchers.studies.resolver import BUDGETS
 from pvvae.errors import ConfigError
 from pvvae.formats import unstamped
-from pvvae.workflows.plan.compute import total_flops
+from pvvae.plan.compute import total_flops
 
 
 @pytest.fixture

@@ -17,9 +17,9 @@ from pvvae.config.overrides import dotted
 from pvvae.data.shards.index import ShardIndex
 from pvvae.errors import ConfigError
 from pvvae.run.data_seen import value_at
-from pvvae.workflows.study.answerable import unseen_data
-from pvvae.workflows.study.outcomes import Outcome, write_outcome
-from pvvae.workflows.study.spec.study import read_study
+from pvvae.study.answerable import unseen_data
+from pvvae.study.outcomes import Outcome, write_outcome
+from pvvae.study.spec.study import read_study
 from tests.launchers.studies.shipped import cells
 from tests.support.tiny import CONFIGS
 

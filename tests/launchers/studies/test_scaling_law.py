@@ -19,17 +19,17 @@ from launchers.studies.request import read
 from launchers.studies.variables import read_with_variables
 from pvvae import config as codec
 from pvvae.errors import ConfigError
+from pvvae.plan.compute import total_flops
 from pvvae.run.folder import read_config, read_metrics
-from pvvae.workflows.plan.compute import total_flops
-from pvvae.workflows.study.answerable import shortcomings
-from pvvae.workflows.study.answers.learning_rates import short_sweep_warnings
-from pvvae.workflows.study.outcomes import Outcome, RateChoice, read_outcomes
-from pvvae.workflows.study.pages.joint_law import write_sizes
-from pvvae.workflows.study.pages.page import write_study_page
-from pvvae.workflows.study.scaling.joint_law import TrainingLaw
-from pvvae.workflows.study.scaling.joint_law_analysis import analyse_law, measured_falls
-from pvvae.workflows.study.scaling.joint_law_sentences import law_sentences
-from pvvae.workflows.study.spec.variations import near_width, width_of
+from pvvae.study.answerable import shortcomings
+from pvvae.study.answers.learning_rates import short_sweep_warnings
+from pvvae.study.outcomes import Outcome, RateChoice, read_outcomes
+from pvvae.study.pages.joint_law import write_sizes
+from pvvae.study.pages.page import write_study_page
+from pvvae.study.scaling.joint_law import TrainingLaw
+from pvvae.study.scaling.joint_law_analysis import analyse_law, measured_falls
+from pvvae.study.scaling.joint_law_sentences import law_sentences
+from pvvae.study.spec.variations import near_width, width_of
 from stages import program
 from tests.launchers.studies.in_process import run_in_this_process
 from tests.launchers.studies.waves import write_waves

@@ -5,10 +5,10 @@ import json
 from launchers import cli
 from launchers.studies.attempt import MISTAKE, marked
 from pvvae import files
-from pvvae.workflows.report.runs.page import report_page
-from pvvae.workflows.report.runs.run_records import find_groups
-from pvvae.workflows.study.outcomes import is_complete
-from tests.pvvae.workflows.report.conftest import write_run
+from pvvae.report.runs.page import report_page
+from pvvae.report.runs.run_records import find_groups
+from pvvae.study.outcomes import is_complete
+from tests.pvvae.report.conftest import write_run
 from tests.releases.outcomes import unpack_outcomes
 from tests.support.tiny import study_file
 

@@ -13,8 +13,8 @@ from pvvae import config as codec
 from pvvae.config.codec import SHIPPED_CONFIGS
 from pvvae.denoiser.rectified_flow import shift_of
 from pvvae.metrics.score_catalog import score_entry
-from pvvae.workflows.study.spec.expansion import Trial
-from pvvae.workflows.study.spec.study import read_study
+from pvvae.study.spec.expansion import Trial
+from pvvae.study.spec.study import read_study
 from tests.launchers.studies.shipped import ask, cells
 from tests.releases.outcomes import unpack_outcomes
 from tests.support.tiny import TEST_CONFIGS, study_file

@@ -7,7 +7,7 @@ import pytest
 from launchers.studies.show import estimate, size_of
 from pvvae.config import read_yaml
 from pvvae.config.codec import SHIPPED_CONFIGS
-from pvvae.workflows.study.runs.journal import Attempt
+from pvvae.study.runs.journal import Attempt
 
 
 def test_each_run_is_scaled_from_the_finished_ones_nearest_in_size(ask, plain):

@@ -6,8 +6,8 @@ import pytest
 import yaml
 
 from launchers.studies.show import TrainingFlops, flops_of
-from pvvae.workflows.plan.compute import total_flops
-from pvvae.workflows.study.spec.expansion import Task, Trial
+from pvvae.plan.compute import total_flops
+from pvvae.study.spec.expansion import Task, Trial
 from stages import program
 
 

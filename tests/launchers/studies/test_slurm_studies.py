@@ -15,7 +15,7 @@ from launchers.slurm.queue import JOBS, job_of, read_jobs
 from launchers.studies.request import StudyRequest
 from pvvae.files import write_json
 from pvvae.run.folder import read_config
-from pvvae.workflows.study.outcomes import read_outcomes
+from pvvae.study.outcomes import read_outcomes
 from tests.launchers.slurm_cluster import Cluster, until
 
 pytestmark = pytest.mark.slurm

@@ -13,11 +13,11 @@ from pvvae.data.shards.index import ShardIndex
 from pvvae.errors import ConfigError
 from pvvae.files import write_json
 from pvvae.run.folder import read_config
+from pvvae.study.outcomes import read_outcomes
+from pvvae.study.runs.journal import Attempt, Journal
+from pvvae.study.runs.rate_choice import DIVERGED, choose
 from pvvae.training import recovery
 from pvvae.training.monitoring import alerts
-from pvvae.workflows.study.outcomes import read_outcomes
-from pvvae.workflows.study.runs.journal import Attempt, Journal
-from pvvae.workflows.study.runs.rate_choice import DIVERGED, choose
 from tests.launchers.conftest import PLUGIN
 from tests.launchers.studies.in_process import run_in_this_process
 from tests.launchers.studies.on_slurm import arrays

@@ -13,7 +13,7 @@ from launchers.studies.request import read
 from pvvae.denoiser import latent_shape
 from pvvae.errors import ConfigError
 from pvvae.files import write_json
-from pvvae.workflows.study.outcomes import Outcome, write_outcome
+from pvvae.study.outcomes import Outcome, write_outcome
 from stages import program
 from tests.launchers.studies.shipped import cells
 from tests.launchers.studies.waves import write_waves

@@ -5,7 +5,7 @@ import pytest
 from launchers.tuning.search import Trials
 from pvvae.config import read_yaml
 from pvvae.config.overrides import write_override
-from pvvae.workflows.plan.trials.trial import Trial
+from pvvae.plan.trials.trial import Trial
 from tests.support.tiny import CONFIGS
 
 CONFIG = CONFIGS / "tiny/vit/predictive.yaml"

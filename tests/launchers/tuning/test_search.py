@@ -14,10 +14,10 @@ from launchers.tuning.search import Option, measure, table
 from launchers.tuning.worker import NO_MEMORY
 from pvvae import distributed
 from pvvae.errors import ConfigError
+from pvvae.plan.cost import planned_step
+from pvvae.plan.trials.synthetic_data import on_made_up_data
+from pvvae.plan.trials.trial import beyond_rounding, for_trials, take_trial
 from pvvae.vae.trainer import VAETrainer
-from pvvae.workflows.plan.cost import planned_step
-from pvvae.workflows.plan.trials.synthetic_data import on_made_up_data
-from pvvae.workflows.plan.trials.trial import beyond_rounding, for_trials, take_trial
 from stages import program
 from tests.launchers.tuning.conftest import (
     CONFIG,

@@ -5,7 +5,7 @@ from dataclasses import replace
 import pytest
 import torch
 
-from launchers.lab.gpu_checks.comparing import shipped_backbone
+from launchers.gpu_checks.comparing import shipped_backbone
 from pvvae.autoencoder import Autoencoder
 from pvvae.diffusers import AutoencoderPV
 from pvvae.pretrained.box import SHIPPED

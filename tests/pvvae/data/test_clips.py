@@ -15,13 +15,13 @@ from pvvae.data import loader
 from pvvae.data.clips import DataConfig, TrainingClips
 from pvvae.data.held_out import held_out_clips
 from pvvae.data.loader import Patience
+from pvvae.data.prepare.pack import pack
 from pvvae.data.schedule import Bucket, MoreData
 from pvvae.data.shards.index import ShardIndex
 from pvvae.data.shards.subset import join_shards
 from pvvae.data.video.pixels import to_pixels, to_uint8
 from pvvae.data.video.video import write_video
 from pvvae.errors import ConfigError
-from pvvae.workflows.prepare.pack import pack
 
 VIDEO = Bucket(frames=9, height=24, width=24, batch=2)
 WIDE = Bucket(frames=5, height=16, width=32, batch=3)

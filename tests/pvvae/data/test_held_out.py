@@ -7,13 +7,13 @@ import pytest
 
 from pvvae.data.clips import DataConfig
 from pvvae.data.held_out import held_out_clips
+from pvvae.data.prepare.pack import pack
 from pvvae.data.schedule import Bucket
 from pvvae.data.shards.decoding import read_clip
 from pvvae.data.shards.index import ShardIndex
 from pvvae.data.video.video import write_video
 from pvvae.errors import ConfigError
 from pvvae.vae.validation import HeldOutConfig
-from pvvae.workflows.prepare.pack import pack
 
 
 @pytest.fixture

@@ -8,10 +8,10 @@ import pytest
 
 from launchers import cli
 from pvvae.data.held_out import held_out_clips
+from pvvae.data.prepare import cutting
+from pvvae.data.prepare.recorded_shots import recorded_shots
 from pvvae.data.random_crops import RandomCrops
 from pvvae.data.video.video import write_video
-from pvvae.workflows.prepare import cutting
-from pvvae.workflows.prepare.recorded_shots import recorded_shots
 from tests.support.web_server import url
 
 SHOTS = ((27, 18, 31), (4, 36, 18))

@@ -5,10 +5,10 @@ from fractions import Fraction
 import pytest
 
 from pvvae import __version__
+from pvvae.data.prepare.pack import pack
 from pvvae.data.shards.index import ShardIndex
 from pvvae.data.shards.subset import make_subset
 from pvvae.formats import NewerFormatError
-from pvvae.workflows.prepare.pack import pack
 
 
 @pytest.mark.parametrize(

@@ -27,8 +27,8 @@ from pvvae.engine import Engine, EngineConfig, share_clips, start, stop
 from pvvae.engine.sequence_parallel import ProcessSubgroup, ShardedTokens
 from pvvae.engine.settings import OptimizerConfig
 from pvvae.model import PredictiveVAE
-from pvvae.workflows.plan.counting import FusedAttention
-from pvvae.workflows.plan.storages import SavedActivations
+from pvvae.plan.counting import FusedAttention
+from pvvae.plan.storages import SavedActivations
 
 VIT = ViTConfig(
     latent_channels=3,

@@ -8,8 +8,8 @@ import numpy as np
 from numpy.typing import NDArray
 from PIL import Image, ImageFilter
 
+from pvvae.data.prepare.sample_videos import sample_videos
 from pvvae.data.video.video import read_video
-from pvvae.workflows.prepare.sample_videos import sample_videos
 
 FRAMES, HEIGHT, WIDTH = 9, 80, 112
 """Fewest frames that I3D takes, and small ones: agreement does not depend on the size."""

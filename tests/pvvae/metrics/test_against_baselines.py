@@ -3,10 +3,10 @@
 import pytest
 import torch
 
+from pvvae.evaluate.futures import moving_errors
+from pvvae.evaluate.reconstruction import column_steps
 from pvvae.metrics.closing_line import verdict
 from pvvae.metrics.motion import pooled_ratio
-from pvvae.workflows.evaluate.futures import moving_errors
-from pvvae.workflows.evaluate.reconstruction import column_steps
 
 
 def test_a_ramp_has_no_seam_and_a_staircase_has_nothing_else():

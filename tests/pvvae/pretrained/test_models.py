@@ -13,17 +13,17 @@ from pvvae.data.video.pixels import to_pixels, to_uint8
 from pvvae.denoiser.generator import open_as_scored
 from pvvae.diffusers import PVPipeline
 from pvvae.errors import ConfigError
+from pvvae.evaluate.futures import moving_errors, predicted
+from pvvae.lab.demo.clips import OBSERVED, continued_clips, real_clips
+from pvvae.lab.demo.networks import cast_of, continued
+from pvvae.lab.demo.page import demonstrate
 from pvvae.metrics.motion import flow_errors, future_flow, motion_explained
 from pvvae.metrics.per_frame import to_unit
+from pvvae.pages.film import clip_psnr
 from pvvae.pretrained.baseline import read_baseline, write_baseline
 from pvvae.pretrained.box import FRUIT, LAPPED, PLUS, SHIPPED, TOY, located, open_box
 from pvvae.toy.shapes import ball_clips
 from pvvae.vae.predictor import prediction_facts
-from pvvae.workflows.evaluate.futures import moving_errors, predicted
-from pvvae.workflows.lab.demo.clips import OBSERVED, continued_clips, real_clips
-from pvvae.workflows.lab.demo.networks import cast_of, continued
-from pvvae.workflows.lab.demo.page import demonstrate
-from pvvae.workflows.pages.film import clip_psnr
 from tools import ball_figures, fruit_figures
 
 MOST_BYTES = 24 * 2**20

@@ -5,8 +5,8 @@ from pathlib import Path
 
 import pytest
 
-from launchers.lab.analysis_options import sources_of
-from launchers.lab.bench.models import builder
+from launchers.analysis_options import sources_of
+from launchers.bench.models import builder
 from launchers.tables.plan import SubjectEntry, open_subject
 from pvvae import config as codec
 from pvvae.errors import ConfigError

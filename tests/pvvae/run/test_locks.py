@@ -8,10 +8,10 @@ import psutil
 import pytest
 
 from launchers.status.runs import is_locked
+from pvvae.data.prepare.cooperation import folder_lock, unit_lock
 from pvvae.errors import ConfigError
 from pvvae.run.locks import lock, unlock
 from pvvae.run.processes import lock_folder, unlock_folder
-from pvvae.workflows.prepare.cooperation import folder_lock, unit_lock
 
 
 @pytest.fixture(autouse=True)

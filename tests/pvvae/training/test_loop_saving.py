@@ -5,6 +5,7 @@ from functools import partial
 import pytest
 import torch
 
+from pvvae.plan.plan import checkpoint_bytes
 from pvvae.run import checkpoints
 from pvvae.run.folder import checkpoint_folders, step_of_folder
 from pvvae.run.quarantine import Quarantine
@@ -12,8 +13,7 @@ from pvvae.run.run import Run, RunConfig
 from pvvae.training.loop import LoopConfig, run_loop
 from pvvae.training.monitoring.monitor import MonitorConfig
 from pvvae.training.monitoring.throughput import Wait, Work
-from pvvae.workflows.plan.plan import checkpoint_bytes
-from tests.pvvae.workflows.plan.stages import stage
+from tests.pvvae.plan.stages import stage
 
 
 class Timed:

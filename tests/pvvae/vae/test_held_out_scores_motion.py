@@ -4,6 +4,7 @@ import pytest
 import torch
 import torch.nn.functional as F
 
+from pvvae.evaluate.futures import predicted_flow_errors, predicted_motion
 from pvvae.run.run import Run, RunConfig
 from pvvae.vae.held_out_scores import (
     EXPLAINED,
@@ -14,7 +15,6 @@ from pvvae.vae.held_out_scores import (
     motion_sums,
     with_motion_explained,
 )
-from pvvae.workflows.evaluate.futures import predicted_flow_errors, predicted_motion
 
 
 def pan(speed, *, frames=17, side=32):

@@ -25,7 +25,7 @@ from pvvae.vae.plugins import (
     RegularizerConfig,
 )
 from pvvae.vae.regularized import regularized
-from tests.pvvae.workflows.plan.stages import config_of
+from tests.pvvae.plan.stages import config_of
 from tests.support.objective_plugins import NAMES, all_terms, member, write_small_dino
 from tests.support.tiny import backbone_configs, discriminator_config, tiny_vae
 

@@ -5,9 +5,9 @@ from pathlib import Path
 
 import pytest
 
+from launchers.bench.training import loop
+from launchers.bench.training.toy_data import make_latents, make_shards
 from launchers.cli import main
-from launchers.lab.bench.training import loop
-from launchers.lab.bench.training.toy_data import make_latents, make_shards
 from tests.support.processes import run_group
 
 
@@ -22,9 +22,7 @@ def material(tmp_path_factory: pytest.TempPathFactory) -> Path:
 @pytest.mark.matrix
 @pytest.mark.parametrize("name", ["vit", "latte"])
 def test_loop_and_bare_steps_see_the_same_work(name, material):
-    run_group(
-        ["-m", "launchers.lab.bench.training.loop_steps", name, str(material), "2"], processes=2
-    )
+    run_group(["-m", "launchers.bench.training.loop_steps", name, str(material), "2"], processes=2)
     found = json.loads((material / f"{name}.json").read_text())
     assert found["first_loss"]["bare"] == pytest.approx(found["first_loss"]["loop"], rel=1e-6)
     assert found["seconds"]["blocks"] == found["cpu"]["blocks"] == 2

@@ -7,7 +7,7 @@ import numpy as np
 import pytest
 
 from launchers import cli
-from pvvae.workflows.lab.predictors.analysis import read_analyses
+from pvvae.lab.predictors.analysis import read_analyses
 from tests.releases.outcomes import unpack_outcomes
 from tests.support.small_box import small_box
 from tests.support.toy_clips import moving_pattern

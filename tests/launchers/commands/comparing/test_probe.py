@@ -6,8 +6,8 @@ from pathlib import Path
 import pytest
 
 from launchers import cli
-from pvvae.workflows.lab.scenes import SceneSettings, packaged_pictures
-from pvvae.workflows.lab.scenes.shards import SceneSet, write_scenes
+from pvvae.lab.scenes import SceneSettings, packaged_pictures
+from pvvae.lab.scenes.shards import SceneSet, write_scenes
 from tests.support.annotated import tap_vid_film, write_sintel, write_tap_vid
 from tests.support.small_box import small_box
 

@@ -3,8 +3,8 @@
 from pathlib import Path
 
 from launchers import cli
+from pvvae.data.prepare.pack import pack
 from pvvae.data.video.video import write_video
-from pvvae.workflows.prepare.pack import pack
 from tests.launchers.squares import FPS, moving_squares
 from tests.support.processes import ROOT
 from tests.support.web_server import Server, url

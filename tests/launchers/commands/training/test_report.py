@@ -9,9 +9,9 @@ import pytest
 
 from launchers import cli
 from pvvae import config as codec
+from pvvae.lab.demo import page
 from pvvae.pretrained import box as box_module
-from pvvae.workflows.lab.demo import page
-from tests.pvvae.workflows.lab.demo.trained_on import trained_on
+from tests.pvvae.lab.demo.trained_on import trained_on
 from tests.support.small_box import small_box
 from tests.support.tiny import CONFIGS
 

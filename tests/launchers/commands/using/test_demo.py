@@ -5,8 +5,8 @@ from pathlib import Path
 import pytest
 
 from launchers import cli
-from pvvae.workflows.lab.demo import networks
-from pvvae.workflows.lab.demo.pictures import NAMES
+from pvvae.lab.demo import networks
+from pvvae.lab.demo.pictures import NAMES
 from tests.support.small_box import small_box
 
 
@@ -46,7 +46,7 @@ def test_a_page_of_something_else_stays_as_it_is(
     assert page.read_text() == "mine"
 
 
-@pytest.mark.matrix  # tests/pvvae/workflows/lab/demo/test_pictures.py looks at them
+@pytest.mark.matrix  # tests/pvvae/lab/demo/test_pictures.py looks at them
 def test_pictures_take_the_place_of_the_page(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -13,9 +13,9 @@ import pytest
 from launchers import cli, memory_budget
 from pvvae import accelerator
 from pvvae.autoencoder import long_video
+from pvvae.data.prepare.sample_videos import BIKES
 from pvvae.data.video.video import iterate_video, read_video, write_video
-from pvvae.workflows.plan import reconstruction
-from pvvae.workflows.prepare.sample_videos import BIKES
+from pvvae.plan import reconstruction
 from tests.arch.peers.tiny_diffusers import save_tiny
 from tests.launchers.squares import FPS, moving_squares
 

@@ -8,13 +8,13 @@ import pytest
 import webdataset
 from webdataset import TarWriter
 
+from pvvae.data.prepare.pack import pack
 from pvvae.data.shards import foreign as foreign_module
 from pvvae.data.shards import samples as samples_module
 from pvvae.data.shards.foreign import ScanRecord, scan_foreign
 from pvvae.data.shards.index import ShardIndex
 from pvvae.data.shards.sizes import require_size
 from pvvae.errors import ConfigError
-from pvvae.workflows.prepare.pack import pack
 
 
 @pytest.fixture

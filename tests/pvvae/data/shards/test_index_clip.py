@@ -6,11 +6,11 @@ from pathlib import Path
 import numpy as np
 import pytest
 
+from pvvae.data.prepare.pack import pack
 from pvvae.data.shards.decoding import read_clip
 from pvvae.data.shards.index import ShardIndex
 from pvvae.data.video.video import write_video
 from pvvae.errors import ConfigError
-from pvvae.workflows.prepare.pack import pack
 
 VARIABLE = [Fraction(n, 100) for n in (0, 3, 10, 14, 20, 24, 30, 41, 50, 52, 60, 70, 80, 84, 90)]
 

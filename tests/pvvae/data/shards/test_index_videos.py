@@ -6,10 +6,10 @@ from fractions import Fraction
 
 import numpy as np
 
+from pvvae.data.prepare.pack import pack
 from pvvae.data.shards.index import ShardIndex
 from pvvae.data.shards.subset import fraction_of, join_shards, make_subset, subset_videos
 from pvvae.data.video.video import write_video
-from pvvae.workflows.prepare.pack import pack
 
 
 def count(folder):

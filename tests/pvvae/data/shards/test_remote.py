@@ -16,13 +16,13 @@ import pytest
 from fsspec import AbstractFileSystem
 
 from pvvae import addresses
+from pvvae.data.prepare.pack import pack
 from pvvae.data.shards import remote, samples
 from pvvae.data.shards.decoding import read_clip
 from pvvae.data.shards.index import ShardIndex
 from pvvae.data.shards.remote import RemoteFolder
 from pvvae.data.shards.tars import Extent
 from pvvae.errors import ConfigError
-from pvvae.workflows.prepare.pack import pack
 from tests.support.web_server import url
 
 

@@ -5,11 +5,11 @@ import numpy as np
 import pytest
 
 from pvvae.data.held_out import held_out_clips
+from pvvae.data.prepare.pack import pack
 from pvvae.data.shards.index import ShardIndex
 from pvvae.data.shards.subset import lowest, make_subset, split_shards
 from pvvae.errors import ConfigError
 from pvvae.files import write_atomic
-from pvvae.workflows.prepare.pack import pack
 
 KEYS = np.array([f"{i:05d}".encode() for i in range(1000)])
 RECORDED = [3, 8, 10]

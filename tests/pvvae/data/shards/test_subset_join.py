@@ -5,10 +5,10 @@ from pathlib import Path
 import numpy as np
 import pytest
 
+from pvvae.data.prepare.pack import pack
 from pvvae.data.shards.index import ShardIndex
 from pvvae.data.shards.subset import join_shards
 from pvvae.errors import ConfigError
-from pvvae.workflows.prepare.pack import pack
 from tests.pvvae.conftest import MakeVideo
 
 

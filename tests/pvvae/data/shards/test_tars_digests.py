@@ -5,11 +5,11 @@ from pathlib import Path
 
 import pytest
 
+from pvvae.data.prepare.pack import pack
 from pvvae.data.shards import samples
 from pvvae.data.shards.index import ShardIndex
 from pvvae.errors import ConfigError
 from pvvae.run.data_seen import index_digest
-from pvvae.workflows.prepare.pack import pack
 from tests.support.web_server import url
 
 

@@ -7,9 +7,9 @@ import numpy as np
 import pytest
 from PIL import Image
 
+from pvvae.data.prepare.pack import pack
 from pvvae.data.video.corrections import HLG, PQ, announce, filtered
 from pvvae.data.video.video import read_frames, read_video
-from pvvae.workflows.prepare.pack import pack
 
 TO_BT2020 = [[0.6274, 0.3293, 0.0433], [0.0691, 0.9195, 0.0114], [0.0164, 0.0880, 0.8956]]
 

@@ -8,9 +8,9 @@ import numpy as np
 import pytest
 from av.video.reformatter import ColorRange, Colorspace
 
+from pvvae.data.prepare.cutting import ShotFile
 from pvvae.data.video.video import read_video, write_video
-from pvvae.workflows.pages.film import video_uri
-from pvvae.workflows.prepare.cutting import ShotFile
+from pvvae.pages.film import video_uri
 
 COLOURS = ((200, 30, 30), (30, 200, 30), (30, 30, 200), (128, 128, 128))
 """Saturated ones are some 20 levels off where BT.601 is taken for BT.709."""

@@ -10,9 +10,9 @@ import numpy as np
 import pytest
 from PIL import Image
 
+from pvvae.data.prepare.clip_files import find_clip_files, read_clip_file
 from pvvae.data.video.images import read_image
 from pvvae.errors import ConfigError
-from pvvae.workflows.prepare.clip_files import find_clip_files, read_clip_file
 
 GREY, GREY_ALPHA, COLOUR, COLOUR_ALPHA = 0, 4, 2, 6
 """PNG's kinds of pixels."""

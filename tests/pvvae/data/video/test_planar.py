@@ -8,10 +8,10 @@ import cv2
 import numpy as np
 import pytest
 
+from pvvae.data.prepare.cutting import ShotFile
 from pvvae.data.video.crops import Crop
 from pvvae.data.video.planar import PlanarCrop
 from pvvae.data.video.video import PREPARED, read_frames
-from pvvae.workflows.prepare.cutting import ShotFile
 
 RANDOM = np.random.default_rng(0)
 COLOURS = cv2.resize(RANDOM.uniform(20, 100, (8, 8, 3)), (160, 160))

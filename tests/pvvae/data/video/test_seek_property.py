@@ -8,10 +8,10 @@ import av
 import numpy as np
 import pytest
 
+from pvvae.data.prepare.pack import pack
 from pvvae.data.video.seeking import frame_times
 from pvvae.data.video.timeline import read_listing
 from pvvae.data.video.video import probe, read_frames, read_video
-from pvvae.workflows.prepare.pack import pack
 
 CONTAINERS = {
     "libx264": ("mp4", "matroska", "mpegts", "avi", "flv"),

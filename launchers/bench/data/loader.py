@@ -1,0 +1,154 @@
+"""Throughput of the data loader against plain decoding, and the cost of large indexes."""
+
+import argparse
+import tempfile
+from collections.abc import Mapping
+from pathlib import Path
+from typing import Any
+
+from arch.ranges import Count
+from launchers.arguments import add_blocks, number
+from launchers.bench.ratio import Ratio, in_turn
+
+HELP = "the data loader beside bare decoding; indexes of ten million samples"
+EXAMPLE = """\
+example:
+  pvvae bench data --workers 2 --json data.json
+
+First, clips of a 720p video are read as sizes base and full read them, in turn with the way of
+release 0.6.0 (commit 73809de2). Each ratio is the CPU time now, divided by the CPU time then.
+
+Videos of 34 and 300 frames of 256x256 are made next. The loader, bare decoding from the key frame
+before each clip, and webdataset's own pipeline then read clips of 17 frames in turn, each with as
+many processes; by the clock, and by seconds of all their processes on a core. Then the loader
+alone, with one clip of a hundred broken, and out of the cache of an address, beside itself without.
+"""
+BLOCKS = 4
+"""Timed rounds of each reader. Ours: enough for quartiles, within minutes."""
+CLIPS = 72
+"""Clips per round. Ours: starting the processes then takes under a tenth of the time."""
+LENGTHS = (34, 300)
+"""Frames of the stored videos: two of the paper's clips, and ten seconds."""
+SAMPLES = 10**7
+SHARDS = 200_000
+
+
+def declare(parser: argparse.ArgumentParser) -> None:
+    """The options of this bench."""
+    parser.add_argument(
+        "--workers",
+        type=number(Count),
+        default=2,
+        metavar="N",
+        help="processes that read clips; default: 2",
+    )
+    parser.add_argument(
+        "--video",
+        type=Path,
+        metavar="FILE",
+        help="the video for the comparison with release 0.6.0; default: the 720p sample video",
+    )
+    parser.add_argument("--only-clips", action="store_true", help="measure only that comparison")
+    add_blocks(parser, default=BLOCKS, what="way of reading")
+    parser.add_argument(
+        "--samples",
+        type=number(Count),
+        default=SAMPLES,
+        metavar="N",
+        help=f"samples in the large index; default: {SAMPLES}",
+    )
+    parser.add_argument(
+        "--latent-shards",
+        type=number(Count),
+        default=SHARDS,
+        metavar="N",
+        help=f"files in the large index of latents; default: {SHARDS}",
+    )
+
+
+def run(arguments: argparse.Namespace) -> dict[str, Any]:
+    """Time the data loader against its baselines, and measure the cost of large indexes.
+
+    Returns:
+        ``ratios`` of the loader to each baseline, in wall-clock and CPU time, and of draws from
+        many samples to those from few; above 1 the first is faster. ``figures``: milliseconds of
+        the training process for a batch, and what large indexes cost. ``clips``: the rows of
+        ``clip_costs``.
+    """
+    from launchers.bench.data.measurements import (
+        bare,
+        batch_costs,
+        clip_costs,
+        draw_costs,
+        index_costs,
+        late_costs,
+        latent_costs,
+        loader,
+        make_videos,
+        seconds_to_name_a_stall,
+        trouble_costs,
+        webdataset,
+    )
+    from pvvae.accelerator import keep_freed_memory
+    from pvvae.data.prepare.sample_videos import BUNNY
+
+    keep_freed_memory()  # as a stage's process does
+    ratios: dict[str, float] = {}
+    details: dict[str, Any] = {}
+    with tempfile.TemporaryDirectory(prefix="pvvae-bench-") as name:
+        folder = Path(name)
+        video = arguments.video or BUNNY.path()
+        clips = clip_costs(video, folder / "clips", blocks=arguments.blocks)
+        if arguments.only_clips:
+            return {"ratios": {}, "details": {}, "figures": {}, "clips": clips}
+        for frames in LENGTHS:
+            shards = make_videos(folder / str(frames), frames=frames)
+            ways = {
+                way.__name__: (lambda way=way, shards=shards: way(shards, CLIPS, arguments.workers))
+                for way in (loader, bare, webdataset)
+            }
+            laps = in_turn(ways, arguments.blocks)
+            for rival in ("bare", "webdataset"):
+                for clock in (0, 1):
+                    first, second = ([lap[clock] for lap in laps[n]] for n in ("loader", rival))
+                    title = f"loader/{rival} {frames} frames{' cpu' if clock else ''}"
+                    ratio = Ratio.of(first, second, block=1)
+                    ratios[title], details[title] = ratio.value, ratio.data()
+        troubles = trouble_costs(
+            folder / "troubles", workers=arguments.workers, blocks=arguments.blocks
+        )
+        for title, ratio in troubles.items():
+            ratios[title], details[title] = ratio.value, ratio.data()
+        drawn = draw_costs(arguments.samples)
+        title = f"draw of {arguments.samples:,}/100,000 cpu"
+        ratios[title], details[title] = drawn.value, drawn.data()
+        figures = batch_costs() | late_costs(shards, workers=arguments.workers)
+        figures["a clip that does not come is named, s"] = seconds_to_name_a_stall(folder / "stall")
+        figures |= index_costs(folder / "index", arguments.samples)
+        figures |= latent_costs(folder / "latents", arguments.latent_shards)
+    return {"ratios": ratios, "details": details, "figures": figures, "clips": clips}
+
+
+def table(result: Mapping[str, Any]) -> str:
+    """The result as lines for a terminal."""
+    lines = []
+    if "clips" in result:
+        lines.append(
+            f"{'CPU ms of a clip':40} 73809de2    now  ratio  (quartiles)     levels apart"
+        )
+    for row in result.get("clips", ()):
+        low, high = row["quartiles"]
+        lines.append(
+            f"{row['name']:40} {row['before_ms']:8.0f} {row['now_ms']:6.0f} {row['ratio']:6.2f}  "
+            f"({low:.2f} to {high:.2f})  {row['levels']:.2f}"
+            + (
+                f", or {row['levels_of_encodings']:.2f} across encodings"
+                if row["levels_of_encodings"]
+                else ""
+            )
+        )
+    for title, ratio in result["details"].items():
+        low, high = ratio["quartiles"]
+        lines.append(f"{title:34} {ratio['value']:6.2f}  ({low:.2f} to {high:.2f})")
+    lines += [f"{title:34} {value:10.3f}" for title, value in result["figures"].items()]
+    return "\n".join(lines)

@@ -1,0 +1,19 @@
+"""The cached totals of a stage's plan."""
+
+from dataclasses import replace
+
+from pvvae.plan.cost import training_cost
+from pvvae.plan.plan import Machines
+from pvvae.training.monitoring.gpus import DEVICES
+from tests.pvvae.plan.stages import config_of
+
+
+def test_leaving_out_the_memory_changes_no_other_total():
+    bucket = "data.buckets=[{frames: 5, height: 32, width: 32, batch: 1}]"
+    config = config_of("tiny/vit/predictive.yaml", bucket, "discriminator=null", "steps=10")
+    machines = Machines(nodes=1, gpus=1, device=DEVICES["h800"], fraction=0.3)
+    short = training_cost(config, machines, freeze_encoder=False, with_memory=False)
+    whole = training_cost(config, machines, freeze_encoder=False)
+    assert whole.memory > 0
+    assert whole.hours > 0
+    assert short == replace(whole, memory=None, host_memory=0)
