@@ -25,6 +25,9 @@ RunCommand = Callable[[argparse.Namespace], int]
 class Parser(argparse.ArgumentParser):
     """An argument parser whose errors are one line."""
 
+    def __init__(self, **options: Any) -> None:
+        super().__init__(**{"suggest_on_error": True, **options})
+
     def error(self, message: str) -> NoReturn:
         """Raise argparse's error message as a ConfigError, without printing the usage."""
         command = self.prog.partition(" ")[2]
@@ -35,7 +38,13 @@ class Parser(argparse.ArgumentParser):
         """Parse as usual, except that an override ends the values of an option with several."""
         if args is None or all(action.dest != "overrides" for action in self._actions):
             return super().parse_known_args(args, namespace)
-        lists = {name for one in self._actions if one.nargs == "+" for name in one.option_strings}
+        several = (one for one in self._actions if one.nargs in ("+", "*"))
+        lists = {
+            name
+            for one in several
+            if "=" not in str(one.metavar)  # as it is in an option that takes overrides itself
+            for name in one.option_strings
+        }
         words: list[str] = []
         last: list[str] = []
         is_listing = False

@@ -50,6 +50,6 @@ def test_the_table_has_a_row_for_each_network():
 def test_an_unknown_bench_and_too_few_blocks_are_one_line(capsys):
     assert main(["bench", "lop"]) == 2
     names = "'data', 'latte', 'layout', 'levers', 'loop', 'metrics', 'options', 'plan', 'prepare'"
-    assert f"invalid choice: 'lop' (choose from {names}" in capsys.readouterr().err
+    assert f"'lop', maybe you meant 'loop'? (choose from {names}" in capsys.readouterr().err
     assert main(["bench", "loop", "--blocks", "1"]) == 2
     assert "--blocks: must be at least 2" in capsys.readouterr().err
