@@ -10,5 +10,5 @@ reconstruction, and runs the detectors. ``findings.py`` defines their result, ``
 - ``summary.py`` merges the results of many clips, and ``page_section.py`` shows them as HTML.
 
 The few measures that validation uses during training are in ``pvvae/metrics/periodicity.py``, since
-the core cannot import workflows. ``docs/artefacts.md`` describes each artefact.
+the core cannot import this package. ``docs/artefacts.md`` describes each artefact.
 """

@@ -5,6 +5,6 @@ Begin with ``shell`` in ``html_shell.py``, which wraps a list of ``Section`` obj
 into SVG in those colours. ``film.py`` embeds clips, which ``player.js`` and ``player.css`` play in
 step.
 
-The content of a page lives with its subject, as in ``workflows/report`` and
-``workflows/study/pages``. Tables are rendered by ``workflows/report/tables/formats.py``.
+The content of a page lives with its subject, as in ``pvvae/report`` and
+``pvvae/study/pages``. Tables are rendered by ``pvvae/report/tables/formats.py``.
 """

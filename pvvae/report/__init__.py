@@ -9,8 +9,8 @@
 - ``model_cards.py`` writes the model cards that ``pvvae push`` uploads.
 - ``overfit_page.py`` builds the page of the overfitting test.
 
-A study's page is in ``workflows/study/pages``. The HTML frame, the style sheet and the clip player
-are in ``workflows/pages``.
+A study's page is in ``pvvae/study/pages``. The HTML frame, the style sheet and the clip player
+are in ``pvvae/pages``.
 """
 
 from pvvae.report.runs.comparison import comparison

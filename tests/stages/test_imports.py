@@ -9,8 +9,8 @@ import pytest
 from tests.support.processes import ROOT
 
 FORBIDDEN = (
-    *(f"pvvae/workflows/{name}/" for name in ("prepare", "evaluate", "artefacts", "report")),
-    *(f"pvvae/workflows/{name}/" for name in ("pages", "study", "lab")),
+    *(f"pvvae/{name}/" for name in ("data/prepare", "evaluate", "artefacts", "report")),
+    *(f"pvvae/{name}/" for name in ("pages", "study", "lab")),
     *("pvvae/denoiser/", "pvvae/diffusers/", "launchers/"),
     *("arch/cnn.py", "arch/latte.py", "arch/wan.py", "arch/lapped/", "arch/peers/", "arch/tube/"),
 )

@@ -5,3 +5,7 @@ loads the models as a ``Cast`` and samples from them, ``clips.py`` chooses the c
 ``verdicts.py`` computes and formats the scores. ``pictures.py`` draws the manual's animated
 pictures. Boxes of models are read by ``pvvae.pretrained.box``.
 """
+
+from pvvae.lab.demo.clips import real_clip
+
+__all__ = ["real_clip"]

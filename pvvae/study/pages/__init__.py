@@ -9,5 +9,5 @@ files that those laws advise. Both hand their parts to the writer in ``document.
 ``power_law.py`` draws the measures of a scaling study over their sizes.
 
 The conclusions come from ``study/answers`` and ``study/scaling``. The HTML frame and the style
-sheet are in ``workflows/pages``, and the table formats are in ``workflows/report/tables``.
+sheet are in ``pvvae/pages``, and the table formats are in ``pvvae/report/tables``.
 """
