@@ -13,7 +13,7 @@ from pvvae import config as codec
 from pvvae import distributed
 from pvvae.addresses import is_remote
 from pvvae.config.reading import read_object
-from pvvae.data.shards.index import PACKED_INDEX, ShardIndex
+from pvvae.data.shards.index import PACKED_INDEX
 from pvvae.data.shards.samples import load_contents
 from pvvae.data.shards.tars import digest_of_ends
 from pvvae.data.video.images import frames_in_folder
@@ -51,12 +51,11 @@ def trained_samples(run: Path, held_out: str, *, train: str, init: Path | None) 
             return []
         if (kept := read_object(run / LEFT_OUT))["of"] == index_digest(held_out):
             return list(kept["samples"])
-    index = ShardIndex.open(held_out, cut=True)
-    found, culprits = np.zeros(len(index), bool), []
+    found, culprits = np.zeros(1, bool), []
     for shards in dict.fromkeys([train, *(_trained_on(run_of(init), seen=()) if init else ())]):
         with suppress(ConfigError, OSError):  # they may be gone, or are refused where they are read
-            if (same := _trained_mask(held_out, shards, len(index))).any():
-                found |= same
+            if (same := _trained_mask(held_out, shards)).any():
+                found = found | same
                 culprits.append(shards)
     if found.all():
         raise ConfigError(
@@ -77,14 +76,15 @@ def keep_trained_samples(run: Path, held_out: str, samples: Sequence[int]) -> No
     say(f"data.held_out: validation leaves out {len(samples)} clips that were trained on")
 
 
-def _trained_mask(clips: str, shards: str, count: int) -> NDArray[np.bool_]:
+def _trained_mask(clips: str, shards: str) -> NDArray[np.bool_]:
+    """Whether each of ``clips`` is in ``shards``, or one value that holds for all of them."""
     if _is_same_folder(clips, shards):
-        return np.ones(count, bool)
+        return np.ones(1, bool)
     if not (is_remote(clips) or is_remote(shards)):
         trained, measured = (load_contents(Path(name, PACKED_INDEX)) for name in (shards, clips))
         if trained is not None and measured is not None:
             return _same_clips(measured.columns, trained.columns)
-    return np.zeros(count, bool)
+    return np.zeros(1, bool)
 
 
 def _is_same_folder(clips: str, shards: str) -> bool:
