@@ -18,8 +18,7 @@ import torch
 from numpy.typing import NDArray
 from torch import Tensor
 
-from pvvae.data.video.video import Frames
-
+type Frames = NDArray[np.uint8]
 type Grey = NDArray[np.float32]
 type Numbers = NDArray[np.float64]
 type Point = tuple[int, int]
