@@ -8,7 +8,7 @@ import yaml
 
 from tests.gpu_cluster.cluster import GPUCluster
 from tests.gpu_cluster.fork_server import fork_servers
-from tests.launchers.conftest import config, packed, videos  # noqa: F401
+from tests.launchers.conftest import config, packed, unseen, videos  # noqa: F401
 from tests.launchers.slurm_cluster import install
 from tests.support.processes import ROOT
 

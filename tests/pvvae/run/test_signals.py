@@ -17,7 +17,7 @@ from pvvae.run.checkpoints import newest
 from pvvae.run.folder import read_metrics
 from pvvae.run.processes import STOPPED, stop_asked
 from pvvae.run.signals import SECONDS_VARIABLE, saving_at_signals
-from tests.launchers.conftest import config, packed, videos  # noqa: F401
+from tests.launchers.conftest import config, packed, unseen, videos  # noqa: F401
 from tests.launchers.slurm_cluster import until
 
 RARELY = {"log_every": 1, "evaluate_every": 10**6, "checkpoint_every": 10**6}
