@@ -34,7 +34,9 @@ class Parser(argparse.ArgumentParser):
         where = f"{command}: " if command else ""
         raise ConfigError(f"{where}{message}; see `{self.prog} --help`")
 
-    def parse_known_args(self, args: Any = None, namespace: Any = None) -> Any:
+    def parse_known_args(  # type: ignore[override]
+        self, args: Any = None, namespace: Any = None
+    ) -> tuple[argparse.Namespace, list[str]]:
         """Parse as usual, except that an override ends the values of an option with several."""
         if args is None or all(action.dest != "overrides" for action in self._actions):
             return super().parse_known_args(args, namespace)

@@ -89,4 +89,5 @@ def _variances(rows: Tensor, correlation: float) -> Tensor:
     powers = [[correlation ** abs(i - j) for j in places] for i in places]
     covariance = torch.tensor(powers, dtype=torch.float64)
     terms = reduce(torch.add, (rows[:, i, None] * covariance[i] for i in places)) * rows
-    return reduce(torch.add, (reduce(torch.add, terms.T[i::4]) for i in places[:4]))
+    lanes: list[Tensor] = [reduce(torch.add, terms.T[i::4]) for i in places[:4]]
+    return reduce(torch.add, lanes)

@@ -57,6 +57,7 @@ from pvvae.run.processes import STOPPED
 from pvvae.run.progress import LOG, PLACE, log_line
 from pvvae.run.resume import forbidden_changes
 from pvvae.stored import begun
+from pvvae.stored.steps import Release
 from pvvae.study.runs.journal import JOURNAL, Attempt, Journal
 from stages import program
 
@@ -475,7 +476,7 @@ def read_pipeline(path: Path, overrides: Sequence[str] = (), *, on_slurm: bool =
     if not (releases := begun.former_releases(run / PROVENANCE for run in _begun_runs(stages))):
         return pipeline
 
-    def words_of(release: begun.Release) -> list[str]:
+    def words_of(release: Release) -> list[str]:
         return [*overrides, *begun.former_values(_overrulings(stages), release)]
 
     words = begun.as_begun(overrides, releases, words_of, lambda words: _runs_kept(read(words)))

@@ -124,7 +124,9 @@ class StatedSets:
                     yield replace(change, overrules=ours)
                 rate, _ = self.rates.get((stage, *arm.values()), (None, ""))
                 if rate and rate.overrules:
-                    yield replace(rate, overrules=self._where_named(arm, stage, rate.overrules))
+                    yield replace(
+                        rate, overrules=self._where_named(arm, stage, dict(rate.overrules))
+                    )
 
     def _where_named(self, arm: Arm, stage: str, sets: Sets) -> dict[str, Any]:
         """The study's overrides that put ``sets`` beside the name of a cell's optimizer."""

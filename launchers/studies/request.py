@@ -42,6 +42,7 @@ from pvvae.run.outdated import changes_under
 from pvvae.run.resume import bound
 from pvvae.stored import begun
 from pvvae.stored.runs import MIGRATED
+from pvvae.stored.steps import Release
 from pvvae.study.outcomes import OUTCOMES, Arm, read_outcomes
 from pvvae.study.runs.journal import Journal
 from pvvae.study.runs.network_facts import (
@@ -327,7 +328,7 @@ def _as_begun(
     their_seeds = sorted({seed for seed in runs.values() if isinstance(seed, int)})
     resolve = partial(_with_or_without_added, path, seeds=their_seeds or None, only=None)
 
-    def words_of(release: begun.Release) -> list[str]:
+    def words_of(release: Release) -> list[str]:
         words = begun.study_words(overrides, release, has_variables=not all(map(is_own, overrides)))
         stated = resolve(words).stated
         return [*words, *begun.former_values(stated.overrulings() if stated else (), release)]

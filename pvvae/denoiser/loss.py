@@ -171,8 +171,11 @@ def denoising_losses(
         time = known_times(time, known, groups=x.shape[2])
     given = (batch.label,) if batch.text is None else (batch.label, batch.text)
     inputs = (interpolate(x, noise, time).to(dtype), time, *given)
-    inner: dict[str, Tensor]
-    output, inner = denoiser(*inputs, batch) if config.feature_terms else (denoiser(*inputs), {})
+    inner: dict[str, Tensor] = {}
+    if config.feature_terms:
+        output, inner = denoiser(*inputs, batch)
+    else:
+        output = denoiser(*inputs)
     predicted = output.float()
     scored, by_group = predicted, batch.time.ndim == 2
     if config.min_time and by_group:  # scale each group's error, and so its loss by the square

@@ -7,7 +7,7 @@ from collections import Counter
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass
-from typing import Any, ClassVar, NamedTuple
+from typing import Any, ClassVar, NamedTuple, cast
 
 import torch
 import torch.nn.functional as F
@@ -81,7 +81,6 @@ def _is_true(x: Tensor) -> bool:
 
 
 def _fused(q: Tensor, k: Tensor, v: Tensor, *, mask: Tensor | None) -> Tensor:
-    out: Tensor
     if q.ndim != 4:  # the kernels take (batch, heads, tokens, channels)
         shape = (*q.shape[:-1], v.shape[-1])
         if mask is not None:
@@ -91,12 +90,10 @@ def _fused(q: Tensor, k: Tensor, v: Tensor, *, mask: Tensor | None) -> Tensor:
     if k.shape[:2] != q.shape[:2]:  # several heads or clips share their keys
         k, v = (x.repeat(q.shape[0] // x.shape[0], q.shape[1] // x.shape[1], 1, 1) for x in (k, v))
     if mask is None and v.shape[-1] == q.shape[-1]:
-        out = aten._scaled_dot_product_flash_attention(q, k, v)[0]
-        return out
+        return cast(Tensor, aten._scaled_dot_product_flash_attention(q, k, v)[0])
     size = (q.shape[0], q.shape[1], q.shape[2], k.shape[2])
     bias = None if mask is None else mask.to(q).expand(size)
-    out = aten._scaled_dot_product_efficient_attention(q, k, v, bias, True)[0]
-    return out
+    return cast(Tensor, aten._scaled_dot_product_efficient_attention(q, k, v, bias, True)[0])
 
 
 # --- Counting operators

@@ -185,4 +185,5 @@ def _header(source: Source, plain: dict[str, Any]) -> Header:
     (start, stop), listing = plain.pop("part"), plain.pop("listing")
     whole = listing and Listing(**listing)
     source = replace(source, start=start, stop=stop, seconds=None, listing=whole)
-    return Header(source, **plain | {"size": tuple(plain["size"])})
+    plain["size"] = tuple(plain["size"])
+    return Header(source, **plain)

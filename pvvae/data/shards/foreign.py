@@ -144,9 +144,10 @@ def _state(path: Path) -> list[int]:
 
 def _read(tar: Mapping[str, Any], number: int) -> TarContents:
     """Parse a journal entry of :meth:`ScanRecord.add`, assigning it to shard ``number``."""
-    rows = (dict(zip(COLUMNS, row, strict=True)) for row in tar["samples"])
+    placed: dict[str, Any] = {"shard": number}
+    rows = (dict(zip(COLUMNS, row, strict=True)) | placed for row in tar["samples"])
     return TarContents(
-        samples=tuple(Sample(**row | {"shard": number}) for row in rows),
+        samples=tuple(Sample(**row) for row in rows),
         labels=tuple(tar["labels"]),
         rejects=tuple(Reject(**reject) for reject in tar["rejects"]),
         problem=tar["problem"],
