@@ -12,4 +12,5 @@ metric of your own, see ``plugins``. The evaluation loops are in ``pvvae.evaluat
   ``closing_line.py`` words the summary that a stage prints at its end. ``still_samples.py`` adds
   to it if a generator's samples hardly move.
 - ``weight_catalog.py`` lists the metrics' pretrained weights, which ``weight_loading.py`` fetches.
+  ``torchscript.py`` reads the format in which I3D is published.
 """

@@ -31,8 +31,9 @@ from arch.offline import is_offline
 from pvvae import addresses
 from pvvae.config.reading import file_digest, stream_digest
 from pvvae.distributed import collectives
-from pvvae.errors import ConfigError, said_of, shown
+from pvvae.errors import ConfigError, said_of
 from pvvae.files import apply_umask, write_bytes
+from pvvae.metrics.torchscript import script_tensors
 from pvvae.metrics.weight_catalog import Download, Release, WeightFile, default_cache
 from pvvae.run.progress import Bar, say
 
@@ -455,14 +456,13 @@ def _read_named(path: Path, *, source: WeightFile) -> dict[str, Tensor]:
 
 
 def _state_dict(path: Path, *, is_script: bool, is_published: bool) -> dict[str, Tensor]:
-    """The tensors of a file. TorchScript can run code, so its checksum must have matched."""
+    """The tensors of a file. Only a publisher's file is read as TorchScript."""
+    if is_script:
+        try:
+            return script_tensors(path)
+        except pickle.UnpicklingError as error:
+            raise ConfigError(f"{path}: cannot be read ({error})") from None
     with warnings.catch_warnings(action="ignore"), said_of(""):
-        if is_script:
-            try:
-                script = torch.jit.load(path, map_location="cpu")  # type: ignore[attr-defined]
-                return dict(script.state_dict())
-            except RuntimeError as error:
-                raise ConfigError(f"{path}: torch cannot load it ({shown(str(error))})") from None
         state = read_weights(path, trusted_pickle=True, verified=is_published)
     if isinstance(state.get("state_dict"), Mapping):
         state = state["state_dict"]

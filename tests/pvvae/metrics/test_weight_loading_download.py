@@ -1,6 +1,7 @@
 """Weights from a local server and from folders, in their publishers' layouts."""
 
 import re
+import sys
 import threading
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import replace
@@ -10,7 +11,6 @@ import pytest
 import tenacity
 import torch
 from safetensors.torch import save_file
-from torch import nn
 
 from launchers.cli import main
 from pvvae import addresses
@@ -144,18 +144,20 @@ def test_a_hub_copy_is_tried_next_and_verified_by_its_tensors(alex, host, tmp_pa
     assert content_digest(load(source, cache=tmp_path / "cache")) == alex.content_sha256
 
 
-@pytest.mark.filterwarnings("ignore:.*torch.jit")
-def test_torchscript_is_opened_only_with_the_published_checksum(host, tmp_path):
-    root, path = nn.Module(), tmp_path / "i3d_torchscript.pt"
+def test_torchscript_is_opened_only_with_the_published_checksum(host, tmp_path, monkeypatch):
+    """torch no longer writes TorchScript, but saves such a tree of objects in the same layout."""
+    scripted = type("Scripted", (), {"__module__": "__torch__"})
+    monkeypatch.setitem(sys.modules, "__torch__", SimpleNamespace(Scripted=scripted))
+    root, path = scripted(), tmp_path / "i3d_torchscript.pt"
     for name, value in i3d_state().items():
         name = re.sub(r"\.b(\d)", r".branch_\1", name.lower()).replace("logits", "conv3d_0c_1x1")
         *parents, leaf = name.replace(".bn.", ".batch3d.").split(".")
         module = root
         for parent in parents:
-            setattr(module, parent, getattr(module, parent, nn.Module()))
+            setattr(module, parent, getattr(module, parent, scripted()))
             module = getattr(module, parent)
-        module.register_buffer(leaf, value)
-    torch.jit.script(root).save(str(path))
+        setattr(module, leaf, value)
+    torch.save(root, path)
     found = load(published(I3D_KINETICS, path, host), cache=tmp_path / "cache")
     assert content_digest(found) == I3D_KINETICS.content_sha256
     with pytest.raises(ConfigError, match="its sha256 should be"):
