@@ -162,9 +162,9 @@ class _Check:
         if changed := self._changed(one, other):
             yield f"{changed[0]} does not follow torch's seed; initialise it with torch's generator"
             return
-        result = self._run(one)
-        with torch.enable_grad():
-            is_steady = self._same(result, self._run(one, seed=1))
+        with torch.enable_grad():  # for both, since other kernels round differently without it
+            is_steady = self._same(self._run(one), self._run(one, seed=1))
+        self._run(one)
         if changed := self._changed(one, other):
             yield f"{changed[0]} changes in evaluation mode; update it only if self.training"
             return
