@@ -64,7 +64,7 @@ def test_a_deepspeed_file_brings_adamws_rates_or_its_own():
     pipeline = paper(*words, network="vit")
     assert configs_of(pipeline) == configs_of(paper("size=mini", "optimizer=adamw", network="vit"))
     assert "adamw replaces muon (deepspeed_config)" in pipeline.notes[-1]
-    asked = study(PREDICTION, *words, "seeds=[0]")
+    asked = study(PREDICTION, *words, "seeds=[0]", "camera_motion=1")
     assert set(trained(asked)) == {("adamw", 0.00107)} and pipeline.notes[-1] in asked.notes
     assert chosen(configs_of(paper("size=mini", "deepspeed_config=rate.json"))["latte"])[1] == 3e-4
     test = paper("size=overfit", "deepspeed_config=auto.json")
