@@ -95,7 +95,7 @@ def uncounted_networks(study: Study, cells: Sequence[Trial]) -> list[str]:
     return [
         f"The network of {name!r} cannot be built without its weights ({error}), so its "
         "parameters and its compression are not compared or matched. Make its constructor work "
-        "on torch's meta device, where it cannot read the values of tensors."
+        "on this machine."
         for name, error in found.items()
         if isinstance(error, str)
     ]

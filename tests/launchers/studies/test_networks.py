@@ -153,11 +153,11 @@ def test_rows_that_compress_differently_get_a_warning_with_its_remedy(uncounted)
 
 @pytest.mark.parametrize("equal", ["steps", "parameters"])
 def test_a_network_that_needs_its_weights_to_be_built_is_shown_with_a_warning(equal, uncounted):
-    edit("unet.py", "super().__init__()", "super().__init__(); torch.ones(1).item()")
+    edit("unet.py", "super().__init__()", "super().__init__(); open('weights.bin')")
     asked = ask("networks=[vit, mine.yaml]", f"equal={equal}")
     (note,) = asked.notes
     assert note.startswith("The network of 'mine' cannot be built without its weights (")
-    assert "item()" in note and note in asked.study.note
+    assert "weights.bin" in note and note in asked.study.note
     assert any(re.match(r"mine +- +- ", line) for line in plan_lines(asked, commands=False))
 
 
