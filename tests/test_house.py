@@ -21,7 +21,7 @@ FOR_USERS = {
     "do_GET": "http.server calls it",
     "do_HEAD": "http.server calls it",
     "endpoint_errors": "docs/analysis.md: probes of one's own",
-    "find_class": "pickle calls it",
+    "persistent_load": "pickle calls it",
     "first_queries": "docs/analysis.md: probes of one's own",
     "handle_error": "socketserver calls it",
     "log_message": "http.server calls it",
