@@ -37,15 +37,16 @@ COMMANDS = [
     f"probe next-frame box/vit {HEADS}",
     f"probe tracking box/vit {HEADS}",
     f"probe tracers box/vit {CLIPS} --points 2",
+    "export runs/predictive OUT --format pretrained",  # encodes clips for the latent statistics
     long("demo --box box --out OUT --no-open"),
     long("evaluate reconstruction table2.yaml folder=OUT"),
     long("evaluate generation table1.yaml folder=OUT"),
 ]
 ON_THE_HOST = [
-    "export runs/predictive OUT --format pretrained",
+    "export runs/predictive OUT --format pretrained --latents runs/extract_latents",
     "export runs/predictive OUT.safetensors",
     "export box/cnn_latte OUT --format diffusers",
-    "push runs/predictive someone/toy --dry-run",
+    "push runs/predictive someone/toy --dry-run --latents runs/extract_latents",
 ]
 
 
