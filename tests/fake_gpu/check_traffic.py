@@ -10,6 +10,7 @@ from collections import Counter
 
 import pytest
 import torch
+from torch._prims_common import suggest_memory_format
 from torch.utils._pytree import tree_leaves
 
 from tests.fake_gpu.device import Device
@@ -31,7 +32,7 @@ def converted(tensors):
     """The arguments that torch copies for cuDNN, which wants all channels-last if any one is."""
     large = [x for x in tensors if x.ndim in LAST]
     others = [x for x in large if not x.is_contiguous(memory_format=LAST[x.ndim])]
-    if any(x.stride(1) == 1 and not x.is_contiguous() for x in large):
+    if any(suggest_memory_format(x) in LAST.values() and not x.is_contiguous() for x in large):
         return others
     return [x for x in large if not x.is_contiguous()]
 
