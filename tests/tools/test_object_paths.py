@@ -3,20 +3,8 @@
 import numpy as np
 import pytest
 
+from tests.tools.spots import spots, straight
 from tools.object_paths import Footage, follow, frozen, path_distance, prediction_scores
-
-TIMES = np.arange(17)
-
-
-def spots(paths):
-    places = np.arange(32) + 1j * np.arange(32)[:, None]
-    grey = 60 + 150 * np.exp(-np.square(np.abs(places - paths[..., None, None]) / 3))
-    return np.repeat(grey.round().astype(np.uint8)[..., None], 3, axis=-1)
-
-
-def straight(seed, num=24):
-    speed, turn = np.random.default_rng(seed).random((2, num, 1))
-    return 16 + 16j + (0.5 + 0.5 * speed) * np.exp(2j * np.pi * turn) * (TIMES - 8)
 
 
 @pytest.fixture(scope="module")
