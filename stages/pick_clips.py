@@ -120,7 +120,7 @@ def _pick(config: Config, folder: Path) -> dict[str, int]:
     height, width = config.height, config.width
     for fault in config.listing.faults:
         if fault.severity != "warning":
-            say(f"{fault.text} (the file is skipped)")
+            say(f"{fault.text} (this is skipped)")
     found = _candidates(config)
     if len(found) < FEWEST:
         raise ConfigError(

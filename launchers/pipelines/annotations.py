@@ -62,7 +62,7 @@ def check_faults(faults: Sequence[Fault], *, skips: bool, is_done: bool) -> tupl
     if unreadable and not (is_done or skips):
         remedy = f"to go on without {'them' if unreadable[1:] else 'it'}, add {SKIP_VARIABLE}=true"
         return "; ".join([*_first_few(unreadable), remedy]), _first_few(warnings)
-    outcome = "the clips are prepared already" if is_done else "the file is skipped"
+    outcome = "the clips are prepared already" if is_done else "this is skipped"
     return "", _first_few([*(f"{text} ({outcome})" for text in unreadable), *warnings])
 
 

@@ -1,10 +1,9 @@
 """Detecting the layout of what the user names, and listing its sources."""
 
 import os
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterator, Mapping
 from contextlib import contextmanager, suppress
 from dataclasses import replace
-from itertools import islice
 from pathlib import Path
 
 from pvvae.data.file_names import is_hidden, printable
@@ -21,7 +20,6 @@ from pvvae.data.prepare.layouts.lerobot import lerobot_roots, with_episodes
 from pvvae.data.prepare.layouts.metadata import with_tables
 from pvvae.data.prepare.layouts.table import read_rows, table_sources
 from pvvae.data.prepare.layouts.table_search import (
-    HEAD_ROWS,
     check_has_content,
     needs_conversion,
     prepare_command,
@@ -57,6 +55,7 @@ of the camera. The first line is the address of the video on YouTube."""
 STRAYS = 20
 """How many non-camera text files (such as lists of lost videos) RealEstate10K may have. Ours: with
 more, and more than camera files, it is another data set, which may have a million of them."""
+NOT_READ = "{} is not read; to hold out its videos, run {}"
 
 
 def find_any(
@@ -89,7 +88,7 @@ def find_any(
             found = FoundSources((Source(path=place, name=printable(place.name)),))
         elif place.suffix.lower() in TABLE_SUFFIXES:
             found = table_sources(place, files=files, chosen=columns)
-            found = _warned(found, place.parent, _other_split(place, files, columns or {}))
+            found = _noted(found, _other_split(place, files, columns or {}))
         else:
             known = " ".join(sorted(TABLE_SUFFIXES))
             raise ConfigError(f"{place}: name a folder, a video, or a table: {known}")
@@ -132,13 +131,12 @@ def find_any(
     if found.caption_files and "caption" in chosen:  # it named a folder
         chosen["caption"] = ""
     found = with_tables(found, place, chosen, split=split, files=apart)
-    found = _warned(found, place.parent, _split_above(place, found))
+    found = _noted(found, _split_above(place, found))
     return with_caption_files(with_recordings(found))
 
 
-def _warned(found: FoundSources, folder: Path, lines: Iterable[str]) -> FoundSources:
-    """Add ``lines`` as notes and as warnings about ``folder``, for a pipeline's check."""
-    faults = [Fault(str(folder), line, "warning") for line in lines]
+def _noted(found: FoundSources, faults: list[Fault]) -> FoundSources:
+    """Add ``faults``, and a note for each."""
     return replace(found, notes=(*found.notes, *(one.text for one in faults))).with_faults(faults)
 
 
@@ -151,16 +149,18 @@ def _required(table: Path, faults: list[Fault]) -> Iterator[None]:
         faults.append(Fault(str(table), str(error), "required"))
 
 
-def _split_above(place: Path, found: FoundSources) -> Iterator[str]:
-    """Yield a warning if a table beside the folder holds out videos that would be trained on."""
+def _split_above(place: Path, found: FoundSources) -> list[Fault]:
+    """A fault if a table beside the folder holds out some of the videos that would be trained on.
+
+    If it lists them all, the folder is that held-out set.
+    """
     above = Path(os.path.normpath(place / ".."))
     for path in () if found.held_out else sorted(above.glob("[!.]*.*")):
         if path.suffix.lower() in TABLE_SUFFIXES and side_in(path.stem) and path.is_file():
-            listed = set(map(stem_of, islice(first_cells(path), HEAD_ROWS)))
-            if any(stem_of(source.name) in listed for source in found.sources):
-                command = prepare_command(above, None, {})
-                yield f"{path} is not read; to hold out its videos, run {command}"
-                return
+            stems = {stem_of(source.name) for source in found.sources}
+            if 0 < len(stems.intersection(map(stem_of, first_cells(path)))) < len(stems):
+                return [Fault(str(path), NOT_READ.format(path, prepare_command(above, None, {})))]
+    return []
 
 
 def _tables_alone(place: Path) -> tuple[Path, ...]:
@@ -169,13 +169,13 @@ def _tables_alone(place: Path) -> tuple[Path, ...]:
     return () if tree.paths or _kinetics(place) else tree.tables
 
 
-def _other_split(table: Path, files: Path | None, columns: Mapping[str, str]) -> list[str]:
+def _other_split(table: Path, files: Path | None, columns: Mapping[str, str]) -> list[Fault]:
     """A warning if a training table has an unread table of held-out videos beside it."""
     if side_in(table.stem) is not False:
         return []
     others = sorted(p for p in table.parent.glob(f"[!.]*{table.suffix}") if side_in(p.stem))
     command = prepare_command(table.parent, files, columns)
-    return [f"{path} is not read; to hold out its videos, run {command}" for path in others[:1]]
+    return [Fault(str(path), NOT_READ.format(path, command), "warning") for path in others[:1]]
 
 
 def _find_files(

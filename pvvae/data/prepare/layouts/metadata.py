@@ -55,7 +55,7 @@ def with_tables(
         notes.append(
             f"--columns is not used: no table in {place} has {unused[0]} and lists its files"
         )
-        search.faults.append(Fault(str(place), notes[-1], "warning"))
+        search.faults.append(Fault(str(place), notes[-1]))
     if tables:
         found = replace(found, held_out=_held_out(found, tables, notes))
         whole, parts = [], []

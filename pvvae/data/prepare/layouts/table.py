@@ -181,12 +181,16 @@ def table_sources(
     is_guess = lookup is None and "file" not in (chosen or {}) and matching([columns.file], ["id"])
     if is_guess and not any(os.path.exists(source.path) for source in sources.values()):
         raise ConfigError(f"{_no_file_column(path, names)}, and their folder with --files")
-    notes = [*table.notes, *_doubts(rows, replace(columns, split=None) if held else columns)]
+    unknown = _unknown_split(rows, columns.split) if held is None else []
+    notes = [*table.notes, *_doubts(rows, columns), *unknown]
     notes += [f"listed more than once: {twice}"] if twice else []
     if relabelled:
         outcome = f"replaces the class that an earlier row gave this clip ({len(relabelled)} rows)"
         notes.append(str(relabelled[0].error(columns.label, outcome)))
-    faults = tuple(Fault(str(path), line, "warning") for line in table.oversized)
+    faults = (
+        *(Fault(str(path), line, "warning") for line in table.oversized),
+        *(Fault(str(path), line) for line in unknown),
+    )
     return FoundSources(tuple(sources.values()), tuple(notes), frozenset(held_out), faults=faults)
 
 
@@ -238,8 +242,17 @@ def _with_prompts(rows: Sequence[Row], path: Path, table: TableReader) -> list[R
     return [replace(row, cells={**row.cells, path.name: text}) for row, text in pairs]
 
 
+def _unknown_split(rows: Sequence[Row], column: str | None) -> list[str]:
+    """A line about the first row whose split is not understood, and so may be a held-out one."""
+    for row in tracked(rows, f"checking column {column}") if column else ():
+        if (text := row.text(column)) and side_in(text) is None and "train" not in text.lower():
+            problem = "is no known split, and would be trained on; write train or val"
+            return [str(row.error(column, problem))]
+    return []
+
+
 def _doubts(rows: Sequence[Row], columns: Columns) -> Iterator[str]:
-    """Yield warnings about empty file names, unknown splits and classes differing in case."""
+    """Yield warnings about empty file names, and about classes that differ only in case."""
     spellings: dict[str, str] = {}
 
     def is_respelled(label: str) -> bool:
@@ -247,11 +260,6 @@ def _doubts(rows: Sequence[Row], columns: Columns) -> Iterator[str]:
 
     for column, applies, outcome in (
         (columns.file, lambda text: not text, "names no file, so the row is left out"),
-        (
-            columns.split,
-            lambda text: side_in(text) is None,
-            "is no known split, so counts as train",
-        ),
         (columns.label, is_respelled, "differs from another class only in case, and stays apart"),
     ):
         checked = tracked(rows, f"checking column {column}")

@@ -66,6 +66,7 @@ def tar_sources(folder: Path, *, caption: str | None = None) -> FoundSources:
         faults.append(Fault(str(folder), notes[-1], "warning"))
     if caption and sources and not any(source.caption for source in sources):
         notes.append(f"--columns caption={caption}: no sample's JSON has that key")
+        faults.append(Fault(str(folder), f"{folder}: {notes[-1]}"))
     if sources and others:
         notes.append(f"passed over {others} samples without a video or an image")
     if untold:

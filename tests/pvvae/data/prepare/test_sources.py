@@ -126,6 +126,7 @@ def test_containers_of_cameras_and_the_web_are_packed(tmp_path, make_video, name
     [
         ("metadata.json", b'[{"file_name": "cats/a.mp4", "split": "val"}, {"file_na'),
         ("val.csv.gz", gzip.compress(b"path\ncats/a.mp4\n")),
+        ("metadata.csv", b"path,split\ncats/a.mp4,tset\n"),
     ],
 )
 def test_an_unreadable_split_is_not_replaced_by_a_random_one(name, content, dataset, tmp_path):
@@ -136,3 +137,16 @@ def test_an_unreadable_split_is_not_replaced_by_a_random_one(name, content, data
     assert not out.exists()
     pack(dataset, out, **options, skip_unreadable=True)
     assert all(folder.already_done for folder in pack(dataset, out, **options).folders)
+
+
+def test_videos_that_a_table_above_holds_out_are_not_trained_on(dataset, tmp_path):
+    (dataset.parent / "val.csv").write_text("path\ncats/a.mp4\n")
+    with pytest.raises(ConfigError, match=r"val.csv is not read; to hold out its videos, run"):
+        pack(dataset, tmp_path / "out", **SMALL, held_out_fraction=None)
+    assert not (tmp_path / "out").exists()
+
+
+def test_a_column_that_no_table_has_is_refused(dataset, tmp_path):
+    (dataset / "metadata.csv").write_text("path,part\ncats/a.mp4,val\n")
+    with pytest.raises(ConfigError, match=r"no table in .* has prat"):
+        pack(dataset, tmp_path / "out", **SMALL, columns={"split": "prat"})

@@ -178,6 +178,18 @@ def test_a_split_beside_the_source_is_named(source, tmp_path):
     assert find_any(tmp_path / source).notes[-1].endswith(line)
 
 
+def test_a_folder_that_is_a_whole_split_has_no_fault(tmp_path):
+    write(tmp_path, {"more/1.mp4": "", "more/2.mp4": "", "val.csv": "path\n1.mp4\n2.mp4"})
+    assert not find_any(tmp_path / "more").faults
+
+
+@pytest.mark.parametrize("split", ["", "trainval", "train_val"])
+def test_a_split_that_is_empty_or_includes_training_is_trained_on(split, tmp_path):
+    table = {"metadata.csv": f"path,split\n100.mp4,{split}\n101.mp4,test"}
+    found = find_any(write(tmp_path, {"100.mp4": "", "101.mp4": ""} | table))
+    assert (found.held_out, found.faults) == ({"101.mp4"}, ())
+
+
 def test_annotations_in_another_format_are_named(tmp_path):
     found = find_any(write(tmp_path, VIDEOS | {"labels.xlsx": ""}))
     assert "labels.xlsx: this format is not read" in found.notes[-1]

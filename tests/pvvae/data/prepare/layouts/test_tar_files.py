@@ -73,3 +73,9 @@ def test_a_broken_tar_does_not_hide_the_videos_beside_it(tmp_path):
     found = find_any(tmp_path)
     assert [source.name for source in found.sources] == ["a.mp4"]
     assert found.notes[0].startswith(f"{tmp_path / 'download.tar'}: not an uncompressed")
+
+
+def test_a_key_for_captions_that_no_sample_has_is_refused(tmp_path):
+    write_tar(tmp_path / "0.tar", {"a.mp4": b"1", "a.json": facts(story="a dog")})
+    with pytest.raises(ConfigError, match="caption=stroy: no sample's JSON has that key"):
+        find_any(tmp_path, columns={"caption": "stroy"}).check_annotations()
