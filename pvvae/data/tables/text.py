@@ -79,16 +79,16 @@ def lenient_text(data: bytes) -> str:
     return data.decode(_encoding(data[:HEAD]), "replace").lstrip("\ufeff")
 
 
-def _encoding(data: bytes, among: tuple[str, ...] = UNICODE) -> str:
-    """The most likely of these encodings, or the last if none fits. Binary data gets UTF-8."""
+def _encoding(data: bytes) -> str:
+    """The most likely form of Unicode. Other encodings and binary data get UTF-8."""
     import chardet  # late, because most commands read no table
 
     found = chardet.detect(
         data,
         max_bytes=LONGEST,
         compat_names=False,
-        include_encodings=among,
-        no_match_encoding=among[-1],
+        include_encodings=UNICODE,
+        no_match_encoding="utf-8",
     )
     return found["encoding"] or "utf-8"
 
@@ -177,11 +177,15 @@ def decoded_caption(data: bytes) -> tuple[str, str]:
     """Decode a caption file. Returns the caption and a warning, which is empty if all is well."""
     if len(data) > LONGEST:
         return "", TOO_LARGE
-    encoding = _encoding(data, (*UNICODE, "ascii", "cp1252"))
-    if CONTROL.search(text := tidied(data.decode(encoding, "replace"))):
-        return "", NOT_TEXT
-    doubt = "not UTF-8, so read as Windows-1252; save it as UTF-8 if the text looks wrong"
-    return text, doubt if encoding == "cp1252" else ""
+    encoding, doubt = _encoding(data), ""
+    try:
+        text = data.decode(encoding)
+    except UnicodeError:
+        if encoding != "utf-8":
+            return "", NOT_TEXT
+        text = data.decode("cp1252", "replace")
+        doubt = "not UTF-8, so read as Windows-1252; save it as UTF-8 if the text looks wrong"
+    return ("", NOT_TEXT) if CONTROL.search(text := tidied(text)) else (text, doubt)
 
 
 def tidied(text: str) -> str:

@@ -50,6 +50,8 @@ def test_every_text_comes_through_every_form(form, encoding, tmp_path):
     ("data", "text", "note"),
     [
         ("a café".encode("cp1252"), "a café", "read as Windows-1252"),
+        ("é©".encode("cp1252"), "é©", "read as Windows-1252"),
+        ("%PDF-é".encode("cp1252"), "%PDF-é", "read as Windows-1252"),
         ("a cat".encode("utf-16-be"), "a cat", None),
         ("кот спит".encode("utf-16-le"), "кот спит", None),
         (bytes(range(256)), "", "not text in a known encoding"),
@@ -58,7 +60,7 @@ def test_every_text_comes_through_every_form(form, encoding, tmp_path):
         (b"x" * 2**21, "", "larger than 1 MB"),
         (b"0 0.5 0.5 0.1 0.1\n", "", "passed over 1: 1 .txt"),
     ],
-    ids=range(8),
+    ids=range(10),
 )
 def test_a_doubtful_file_gets_a_line(data, text, note, tmp_path):
     videos(tmp_path, 1)
