@@ -10,6 +10,7 @@ import importlib.util
 import os
 import re
 import shutil
+import subprocess
 import sys
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager, suppress
@@ -119,6 +120,9 @@ GIVEN = "PYTHON_PVVAE_VISIBLE_DEVICES"
 """The variable that preserves the original value of VISIBLE, which DeepSpeed's launcher overwrites
 with 0, 1, … for its processes. The name begins with PYTHON because the launcher forwards to other
 machines only variables with that prefix and a few others."""
+FORWARDED = "PYTHON_PVVAE_FORWARDED"
+"""The variable that tells other machines that pvvae has started them, and so has passed on GIVEN
+if there was a list to pass on."""
 CHOSEN = "DS_ACCELERATOR"
 """DeepSpeed's variable for the device type. Other machines must not inherit its value."""
 NUMBERS = re.compile(r"\d[\d,]*")
@@ -203,6 +207,31 @@ def recover_devices(given: str | None, launcher_words: Sequence[str]) -> None:
             return
     os.environ[GIVEN] = given
     settle_accelerator()
+
+
+def recover_remote_devices(given: str | None) -> None:
+    """As :func:`recover_devices`, on a machine that a ``deepspeed`` command has reached by ssh.
+
+    That command does not pass its own list on, and takes the first GPUs of each machine.
+
+    Args:
+        given: the value of VISIBLE that this machine gave to DeepSpeed's launcher.
+
+    Raises:
+        ConfigError: if the run would take only some of the GPUs, and nothing says which.
+    """
+    slots = os.environ.get(VISIBLE, "").split(",")
+    are_named = slots != [str(number) for number in range(len(slots))]
+    recover_devices(given, ["--include"] if are_named else [])
+    if are_named or {GIVEN, FORWARDED} & os.environ.keys() or not shutil.which("nvidia-smi"):
+        return
+    listed = subprocess.run(["nvidia-smi", "-L"], capture_output=True, text=True, check=False)
+    if (gpus := len(re.findall(r"^GPU ", listed.stdout, flags=re.MULTILINE))) > len(slots):
+        raise ConfigError(
+            f"the run would take the first {len(slots)} of a machine's {gpus} GPUs, because "
+            f"deepspeed does not pass {VISIBLE} on; name them, as in {GIVEN}={','.join(slots)} "
+            "deepspeed ..., or use `pvvae train --hostfile`"
+        )
 
 
 def limit_spinning() -> None:

@@ -25,6 +25,7 @@ from pvvae.accelerator import (
     kernel_line,
     on_cpu,
     recover_devices,
+    recover_remote_devices,
     settle_accelerator,
 )
 from pvvae.allocation import refuse_copies
@@ -63,7 +64,7 @@ def main(words: Sequence[str] | None = None, *, check_first: bool = False) -> in
     from pvvae import distributed
     from pvvae.run.processes import STOP_FILE_VARIABLE, STOPPED, Stopped
     from pvvae.run.progress import log_line
-    from pvvae.run.signals import StageStopRequest, deepspeed_program
+    from pvvae.run.signals import StageStopRequest, deepspeed_launcher, deepspeed_program
 
     # A command that has named a stop file in the environment reports on the request itself.
     is_silent = STOP_FILE_VARIABLE in os.environ or os.environ.get("RANK", "0") != "0"
@@ -74,6 +75,8 @@ def main(words: Sequence[str] | None = None, *, check_first: bool = False) -> in
         refuse_copies(os.environ)
         if program is not None:  # its environment is still the one that it was started with
             recover_devices(program.environ().get(VISIBLE), program.cmdline())
+        elif (launcher := deepspeed_launcher()) is not None:
+            recover_remote_devices(launcher.environ().get(VISIBLE))
         _run(
             arguments.config,
             with_deepspeed_option(arguments),

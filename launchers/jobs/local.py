@@ -14,7 +14,7 @@ from contextlib import nullcontext
 from pathlib import Path
 from typing import IO
 
-from pvvae.accelerator import given_devices
+from pvvae.accelerator import FORWARDED, given_devices
 from pvvae.errors import ConfigError
 from pvvae.launch import python_module
 from pvvae.run.folder import is_finished
@@ -234,7 +234,7 @@ def run_command(command: Sequence[str], *, hostfile: Path | None = None) -> int:
     reaching = reaching_others(hostfile) if hostfile is not None and others else {}
     with hold_lifeline() as lifeline:
         environment = os.environ | lifeline | given_devices(others=others) | reaching
-        process = start_command(command, environment)
+        process = start_command(command, environment | {FORWARDED: "1"})
         try:
             return exit_status(process.wait())
         except KeyboardInterrupt:

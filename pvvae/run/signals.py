@@ -252,11 +252,21 @@ def deepspeed_program() -> Process | None:
     """The ``deepspeed`` command that has started this process on this machine, if there is one."""
     import psutil
 
-    with suppress(psutil.Error, ValueError):
-        launcher, program = psutil.Process().parents()[:2]
-        names = {Path(word).name for word in program.cmdline()}
-        if "deepspeed.launcher.launch" in launcher.cmdline() and names & PROGRAMS:
+    with suppress(psutil.Error):
+        program = launcher.parent() if (launcher := deepspeed_launcher()) else None
+        if program and PROGRAMS & {Path(word).name for word in program.cmdline()}:
             return program
+    return None
+
+
+def deepspeed_launcher() -> Process | None:
+    """The process of DeepSpeed that starts all ranks of a machine, if it has started this one."""
+    import psutil
+
+    with suppress(psutil.Error):
+        parent = psutil.Process().parent()
+        if parent and "deepspeed.launcher.launch" in parent.cmdline():
+            return parent
     return None
 
 

@@ -11,6 +11,7 @@ import pytest
 
 from pvvae.accelerator import (
     DRIVER,
+    FORWARDED,
     GIVEN,
     VISIBLE,
     given_devices,
@@ -163,3 +164,30 @@ def test_a_stage_under_deepspeed_sees_the_gpu_that_the_command_was_given(tmp_pat
     env = os.environ | {VISIBLE: "5"}
     done = subprocess.run(command, env=env, cwd=ROOT, capture_output=True, text=True, check=False)
     assert "sees 5" in done.stdout, done.stderr
+
+
+@pytest.mark.parametrize(
+    ("slots", "variables", "said"),
+    [
+        ([0], {}, f"first 1 of a machine's 2 GPUs, because deepspeed does not pass {VISIBLE} on"),
+        ([0], {VISIBLE: "1"}, "sees 1"),
+        ([0], {GIVEN: "1"}, "sees 1"),
+        ([0], {FORWARDED: "1"}, "sees 0"),
+        ([1], {}, "sees 1"),
+        ([0, 1], {}, "sees 0,1"),
+    ],
+)
+def test_a_machine_that_is_reached_by_ssh_takes_no_gpu_by_chance(slots, variables, said, tmp_path):
+    """What DeepSpeed's launcher does there is imitated, which saves importing it."""
+    (tmp_path / "look.py").write_text(
+        f"import os\nprint('sees', os.environ['{VISIBLE}'], flush=True)\nos._exit(0)"
+    )
+    (tmp_path / "look.yaml").write_text("{stage: look, run: run, plugins: [look.py]}")
+    (tmp_path / "nvidia-smi").write_text("#!/bin/sh\necho 'GPU 0: A'; echo 'GPU 1: B'")
+    (tmp_path / "nvidia-smi").chmod(0o755)
+    rank = f'LOCAL_RANK=0 {VISIBLE}={",".join(map(str, slots))} "$1" -m stages "$2"; exit'
+    command = ["sh", "-c", rank, "deepspeed.launcher.launch", sys.executable, "look.yaml"]
+    env = {name: value for name, value in os.environ.items() if name not in (VISIBLE, GIVEN)}
+    env |= variables | {"PATH": f"{tmp_path}:{env['PATH']}", "PYTHONPATH": str(ROOT)}
+    done = subprocess.run(command, env=env, cwd=tmp_path, capture_output=True, text=True)
+    assert said in done.stdout + done.stderr
