@@ -46,6 +46,7 @@ from pvvae.data.shards.samples import (
     check_no_other_index,
     columns_of,
     has_captions,
+    load_contents,
     lost_side_files,
     read_index,
     save_contents,
@@ -165,6 +166,7 @@ def _samples(
             fps=settings.stored_rate(record.fps),
             digest=clip.digest,
             key_every=clip.key_every,
+            side=source.side,
             caption=source.caption,
             other_captions=source.other_captions,
         )
@@ -259,7 +261,8 @@ class FolderPacker:
         self.is_changed = packed != fingerprint(self.sources, self.copies)
         """Whether the folder's sources are others than those of its index."""
         is_left = self.works or self._finished or self.lost
-        self.is_done = not (is_left or self.is_changed) and self._has_captions_of(index or {})
+        is_current = not (is_left or self.is_changed) and self._has_captions_of(index or {})
+        self.is_done = is_current and self._has_sides()
 
     def begin(self) -> None:
         """Make the folder."""
@@ -400,6 +403,13 @@ class FolderPacker:
         """Whether the index has the captions that the sources have now."""
         used = [(self.sources[i].captions, n) for i, n in self._known.items() if i in self.sources]
         return has_captions(index, used)
+
+    def _has_sides(self) -> bool:
+        """Whether the index has the sides that the sources have now."""
+        sides = [self.sources[i].side for i in self._known if i in self.sources]
+        counts = [count for i, count in self._known.items() if i in self.sources]
+        stored = load_contents(self.out / PACKED_INDEX) if any(sides) else None
+        return stored is None or np.array_equal(stored.columns["side"], np.repeat(sides, counts))
 
     def _find_finished(self, *, unmoved: bool = False) -> dict[Path, _Finished]:
         """Units that can be put in place, those that replace others first.

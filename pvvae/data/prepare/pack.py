@@ -33,6 +33,7 @@ from pvvae.data.prepare.splitting import (
     check_classes,
     choose_sides,
     leave_out_copies,
+    with_test_videos,
 )
 from pvvae.data.prepare.writing import UnitWork, do_all
 from pvvae.data.shards.index import PACKED_INDEX, RECORDS
@@ -237,6 +238,7 @@ def _planned(
         trained=growth.trained,
         measured=growth.measured,
     )
+    sides = with_test_videos(sides, growth.headers)
     parts = [(out / "train", sides.train), (out / "held_out", sides.held_out)]
     if not sides.held_out:
         parts = [(out if wish.fraction == 0 else out / "train", sides.train)]

@@ -184,6 +184,8 @@ class Source:
     """Whether ``seconds`` are known to be of this file, even if it ends before them."""
     video: str | None = None
     """The recording that this was cut from, if others were too."""
+    side: int = 0
+    """See ``Sample.side``. Until the split is chosen, it only marks the data set's test videos."""
     member: Member | None = None
     """Where the file lies in ``path``, if that is a tar."""
     listing: Listing | None = None

@@ -16,6 +16,7 @@ from pvvae.data.prepare.headers import Header, same_content
 from pvvae.data.prepare.layouts.metadata import NO_CLASS
 from pvvae.data.prepare.records import Identity, SourceRecord
 from pvvae.data.prepare.sources import LOOSE, FoundSources, Source
+from pvvae.data.shards.sides import FEWEST_VIDEOS, TEST, VALIDATION, by_digest, by_folders
 from pvvae.errors import ConfigError
 
 # --- Choosing the split
@@ -163,6 +164,26 @@ def choose_sides(
     train = _labelled(train, notes)
     leaks = {name: other for name, other in leaks.items() if name not in held}
     return Sides(train=train, held_out=held_out, notes=notes, is_given=is_given, leaks=leaks)
+
+
+def with_test_videos(sides: Sides, headers: Mapping[str, Header]) -> Sides:
+    """Mark the validation and test videos, where their names alone would not divide them rightly.
+
+    That is so in a data set's own three-way split, and where several are cut from one recording.
+    """
+    held = [one for one in sides.held_out if one.name in headers and headers[one.name].clips]
+    names = [source.name for source in held]
+    marks = [TEST if source.side == TEST else VALIDATION for source in held]
+    if not (sides.is_given and len(set(marks)) > 1):
+        keys = list(_together(held, {name: headers[name].content for name in names}).values())
+        are_related = len(keys) >= max(len(set(keys)) + 1, FEWEST_VIDEOS)
+        marks = by_folders(names) or (by_digest(keys) if are_related else [])
+    marked = dict(zip(names, marks, strict=False))
+    return replace(
+        sides,
+        train=[replace(one, side=0) if one.side else one for one in sides.train],
+        held_out=[replace(one, side=marked.get(one.name, 0)) for one in sides.held_out],
+    )
 
 
 def _named(sources: Sequence[Source], patterns: Sequence[str]) -> set[str]:

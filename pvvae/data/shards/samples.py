@@ -265,7 +265,7 @@ INLINE = 2**16
 saves a file. Ours: 10 MB of text, read in a tenth of a second."""
 OURS = frozenset(("settings", "classes", "shards", "samples"))
 """Keys that together tell an index of ours from another program's of the same name."""
-DETAILS = ("digest", "key_every")
+DETAILS = ("digest", "key_every", "side")
 """Optional fields of :class:`Sample`. They do not affect the clips, so they are stored on a line
 that the index's digest ignores (``pvvae/run/data_seen.py``)."""
 CAPTION = "caption"
@@ -297,6 +297,8 @@ class Sample:
     """The ``tars.stored_digest`` of its bytes; empty if none was recorded."""
     key_every: int = 0
     """The longest key frame interval, in frames; 1 for arrays and images."""
+    side: int = 0
+    """Whether a held-out sample is for validation or for the test; see ``sides.py``."""
     caption: str = ""
     other_captions: tuple[str, ...] = ()
 

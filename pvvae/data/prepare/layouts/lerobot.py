@@ -17,6 +17,7 @@ from typing import Any
 
 from pvvae.data.file_names import printable
 from pvvae.data.prepare.sources import FoundSources, Source
+from pvvae.data.shards.sides import TEST, names_test
 from pvvae.data.tables.reader import TableReader
 from pvvae.data.tables.row import Row, side
 from pvvae.data.tables.text import text_lines, tidied
@@ -107,8 +108,8 @@ class Info:
     cameras: tuple[str, ...]
     unread: tuple[str, ...]
     """A note for each kind of camera that is left out."""
-    held_out: tuple[range, ...]
-    """Episodes of the data set's own validation and test splits."""
+    held_out: dict[str, range]
+    """Episodes of the data set's own validation and test splits, by name."""
 
 
 def lerobot_roots(place: Path, paths: Iterable[Path] = ()) -> list[Path]:
@@ -182,6 +183,7 @@ def _episodes(info: Info, place: Path, here: Path) -> FoundSources:
             if not path.is_relative_to(here):
                 continue
             name = printable(path.relative_to(here).as_posix())
+            splits = [split for split, episodes in info.held_out.items() if number in episodes]
             source = Source(
                 path=place / path.relative_to(here),
                 name=name if info.version == 2 else f"{name} episode {number}",
@@ -190,10 +192,11 @@ def _episodes(info: Info, place: Path, here: Path) -> FoundSources:
                 seconds=None if info.version == 2 else _times(row, camera),
                 is_part=info.version == 3,
                 video=f"{info.root} episode {number}",
+                side=TEST * any(map(names_test, splits)),
             )
             sources.append(source)
             cameras.add(camera)
-            if any(number in split for split in info.held_out):
+            if splits:
                 held_out.add(source.name)
     where = "" if here.is_relative_to(info.root) else f" in {info.root.relative_to(here)}"
     notes = [
@@ -228,7 +231,7 @@ def _read_info(root: Path) -> Info:
             chunks_size=int(data.get("chunks_size") or 1000),
             cameras=cameras,
             unread=unread,
-            held_out=tuple(_range(text) for name, text in splits if side(name)),
+            held_out={name: _range(text) for name, text in splits if side(name)},
         )
     except ConfigError:
         raise

@@ -116,7 +116,7 @@ def _lists_whole_files(table: Table) -> bool:
 def _described(
     found: FoundSources, whole: Sequence[Table], tables: Sequence[Table]
 ) -> FoundSources:
-    """Add captions from the ``whole`` tables, and source videos from all ``tables``."""
+    """Add captions from the ``whole`` tables, and source videos and sides from all of them."""
     captions: dict[str, list[str]] = defaultdict(list)
     for table in whole:
         for name, rows in table.rows.items():
@@ -127,8 +127,11 @@ def _described(
         for name, (row, *_) in table.rows.items()
         if row.names_its_video
     }
+    sides = {name: row.side for t in tables for name, (row, *_) in t.rows.items() if row.side}
     sources = (
-        replace(s, video=videos.get(s.name, s.video)).captioned(captions.get(s.name) or s.captions)
+        replace(s, video=videos.get(s.name, s.video), side=sides.get(s.name, s.side)).captioned(
+            captions.get(s.name) or s.captions
+        )
         for s in found.sources
     )
     return replace(found, sources=tuple(sources))

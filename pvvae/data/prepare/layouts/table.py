@@ -9,6 +9,7 @@ from typing import Any
 from pvvae.data.file_names import printable
 from pvvae.data.prepare.layouts.file_lookup import AmbiguousNameError, FileLookup
 from pvvae.data.prepare.sources import Fault, FoundSources, Source
+from pvvae.data.shards.sides import TEST, names_test
 from pvvae.data.tables.reader import TableReader
 from pvvae.data.tables.row import Row, side_in
 from pvvae.data.tables.text import (
@@ -173,9 +174,12 @@ def table_sources(
             if earlier := sources.get(source.name):
                 twice += not source.other_captions
                 relabelled += [row] if earlier.label not in (None, source.label) else []
-            sources[source.name] = source
-            if held if (said := side_in(row.text(columns.split))) is None else said:
+            said = side_in(split := row.text(columns.split))
+            if held if said is None else said:
                 held_out.add(source.name)
+            named = split if said else path.stem if side_in(path.stem) else path.parent.name
+            is_test = source.name in held_out and names_test(named)
+            sources[source.name] = replace(source, side=TEST) if is_test else source
     if not sources:
         raise ConfigError(f"{path}: column {columns.file} is empty; use --columns file=NAME")
     is_guess = lookup is None and "file" not in (chosen or {}) and matching([columns.file], ["id"])

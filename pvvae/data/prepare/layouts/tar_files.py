@@ -4,6 +4,7 @@ Beside each tar those programs put a parquet file and statistics; all that is us
 JSON member of each sample too.
 """
 
+from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
@@ -11,6 +12,7 @@ from pvvae.data.file_names import printable
 from pvvae.data.prepare.layouts.folder_names import recording_in
 from pvvae.data.prepare.sources import Fault, FoundSources, Member, Source
 from pvvae.data.shards import tars
+from pvvae.data.shards.sides import TEST, names_test
 from pvvae.data.tables.reader import json_object
 from pvvae.data.tables.row import side_in
 from pvvae.data.tables.text import NOT_TEXT, captions_of, lenient_text
@@ -57,9 +59,10 @@ def tar_sources(folder: Path, *, caption: str | None = None) -> FoundSources:
                     faults.append(Fault(f"{path}/{key}", f"{folder}: {doubts[-1]}"))
             else:
                 texts = tuple(captions_of((facts or {}).get(caption)))
-            sources.append(source.captioned(texts))
-            if side_in(str((facts or {}).get("split") or path.stem)):
+            if side_in(split := str((facts or {}).get("split") or path.stem)):
                 held_out.add(source.name)
+                source = replace(source, side=TEST * names_test(split))
+            sources.append(source.captioned(texts))
             untold += sources[-1:] if facts is None else []
     if doubts:
         notes.append(f"{doubts[0]} (captions in doubt: {len(doubts)})")
