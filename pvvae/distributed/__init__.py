@@ -8,6 +8,7 @@ processes. ``pvvae.engine`` starts the process group and implements ZeRO and seq
 from pvvae.distributed.collectives import (
     agree,
     barrier,
+    broadcast_,
     device,
     from_main,
     gather_objects,
@@ -23,6 +24,7 @@ from pvvae.distributed.collectives import (
 __all__ = [
     "agree",
     "barrier",
+    "broadcast_",
     "device",
     "from_main",
     "gather_objects",

@@ -70,6 +70,13 @@ def sum_(values: Tensor) -> Tensor:
     return values
 
 
+def broadcast_(values: Tensor) -> Tensor:
+    """Give every process the values of the main one, in place."""
+    if (group := _group()) and world_size() > 1:
+        group.broadcast(values, src=0)
+    return values
+
+
 def agree(ok: bool) -> bool:
     """Whether ``ok`` is true on all processes; a collective call."""
     import torch

@@ -68,7 +68,7 @@ class TrainingState(LayerState):
         """Take over a network that DeepSpeed has wrapped, and put ``frozen`` in evaluation mode."""
         super().__init__(network)
         self._network, self._sp_size = network, sp_size
-        self._initial, self._said, self._steps = self.copy(), False, 0
+        self._initial, self._steps = self.copy(), 0
         self.is_resumed = False
         """Whether the network was loaded from a checkpoint."""
         if line := extra_state_line(network):
@@ -88,6 +88,13 @@ class TrainingState(LayerState):
                 self.put({key: value.to(dtype)})
         if frozen is not None:
             frozen.eval()
+        self._local = [
+            (module, name)
+            for module, name in self.names
+            if module.training and _package(module) not in ("arch", "pvvae")
+            if (module, name) not in self._spectral and module not in self.statistics
+        ]
+        """The buffers that may follow the clips of one process, as those of batch norm do."""
         self._unsaved = {name: [value] for name, value in _unsaved_values(network).items()}
         self.begin_step()
 
@@ -118,7 +125,10 @@ class TrainingState(LayerState):
             self._steps += 1
             self._check_shapes()
             self._watch_unsaved()
-            self.say_if_apart()
+        if applied and distributed.world_size() > 1:
+            # Checkpoints hold the main process's buffers, so the others must go on with those too.
+            own = {key: getattr(*key).detach().contiguous().clone() for key in self._local}
+            self.put({key: distributed.broadcast_(value) for key, value in own.items()})
         self.begin_step()
 
     def _check_shapes(self) -> None:
@@ -153,27 +163,6 @@ class TrainingState(LayerState):
             for key, value in self.buffers().items()
             if torch.equal(value, self._initial[key].to(value))
         }
-
-    def say_if_apart(self) -> None:
-        """Warn once if the processes hold different buffers; a collective call."""
-        if self._said or not self.names or distributed.world_size() == 1:
-            return
-        moved = [
-            _checksum(value) - _checksum(self._initial[key].to(value))
-            for key, value in self.buffers().items()
-        ]
-        table = moved[0].new_zeros(distributed.world_size(), len(moved))
-        table[distributed.rank()] = torch.stack(moved)
-        table = distributed.sum_(table)
-        agree = torch.isclose(table, table[:1], atol=1e-6, equal_nan=True).all(0).tolist()
-        if apart := [
-            name for name, same in zip(self.names.values(), agree, strict=True) if not same
-        ]:
-            self._said = True
-            say(
-                f"warning: the buffer {apart[0]} differs between processes, and only the first "
-                "one's is saved, so resuming is not exact; use RunningStatistics (docs/layers.md)"
-            )
 
     @contextmanager
     def evaluating(self) -> Iterator[None]:

@@ -252,7 +252,6 @@ class Engine:
         number of processes under any ZeRO stage (see :mod:`pvvae.run.fragments`). The main process
         adds frozen parameters and buffers. Nothing is gathered. A collective call.
         """
-        self.state.say_if_apart()
         report_communication()
         kept = dict(self._kept())
         fragments = [

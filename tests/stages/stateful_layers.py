@@ -27,6 +27,7 @@ class Noisy(nn.Dropout):
             self.own_passes.data.add_(1)
             x = x * random.uniform(0.9, 1.1) * np.random.uniform(0.9, 1.1)
             x = x + 0.1 * torch.randn_like(x) + self.calls
+            x = x + 0.1 * self.passes if self.fault == "local" else x
         return super().forward(x * self.gain) * self.tied_gain
 
 
