@@ -16,7 +16,6 @@ from pvvae.data.latents.batches import LatentSource
 from pvvae.denoiser.rollout import frames_of
 from pvvae.errors import ConfigError
 from pvvae.pretrained.vae_source import bare_backbone, open_vae
-from pvvae.run.progress import say
 
 
 def encode_given_alone(backbone: Backbone, x: Tensor, *, known: int) -> Posterior:
@@ -37,24 +36,26 @@ def leaking_backbone(
     """The latents' backbone, on this device, if it leaks later frames into the given groups.
 
     ``given`` are the numbers of groups that may be given; None is any.
+
+    Raises:
+        ConfigError: if the VAE is gone, so that the leak could be neither ruled out nor removed.
     """
     if given and set(given) == {latents.known}:
         return None
     try:
         vae = latents.vae
+    except ConfigError:  # no encoder of ours made them
+        return None
+    try:
         if isinstance(vae, str) and bare_backbone(Path(vae)).causal:
             return None
         backbone = open_vae(vae).backbone
     except ConfigError as error:
-        say(f"history: assuming a causal encoder, since the VAE cannot be opened ({error})")
-        return None
-    if backbone.causal:
-        return None
-    say(
-        "history: the encoder is not causal, so given frames are encoded again at every step; "
-        "latents that are extracted with known=K spare that for history_groups=[K]"
-    )
-    return backbone.to(distributed.device())
+        raise ConfigError(
+            f"history: the given frames need the VAE that made the latents ({error}); put it "
+            "back, or extract the latents with known=K and set history_groups=[K]"
+        ) from None
+    return None if backbone.causal else backbone.to(distributed.device())
 
 
 @torch.no_grad()

@@ -19,6 +19,7 @@ from pvvae.denoiser import trainer
 from pvvae.denoiser.generator import open_generator
 from pvvae.denoiser.given_latents import encode_given_alone, with_encoded_prefixes
 from pvvae.denoiser.rectified_flow import SamplerConfig, continuing, sample
+from pvvae.errors import ConfigError
 from pvvae.pretrained.vae_source import open_vae
 from pvvae.run.folder import read_metrics
 from stages import latte
@@ -119,3 +120,10 @@ def test_training_encodes_the_given_frames_alone_if_the_encoder_is_not_causal(
         keys = (f"history_groups={groups}", "latents=runs/known", "steps=1")
         train("latte", f"run=runs/given{len(groups)}", *keys)
         assert had_pixels == encoded_again
+
+
+def test_given_frames_are_not_taken_as_they_are_when_their_encoder_is_gone(full_attention):
+    train("latents", "run=runs/leaking", "vae=runs/full")
+    Path("runs/full").rename("elsewhere")
+    with pytest.raises(ConfigError, match=r"^history: the given frames need the VAE.*put it back"):
+        train("latte", "run=runs/new", "latents=runs/leaking", "steps=1")
