@@ -40,7 +40,7 @@ from pvvae.pretrained.learned_latents import check_same_captions, keep_latents
 from pvvae.pretrained.text_encoder import TextEncoder
 from pvvae.run import checkpoints
 from pvvae.run.declarations import read_provenance
-from pvvae.run.folder import read_metrics
+from pvvae.run.folder import newest_step, read_metrics
 from pvvae.run.progress import say
 from pvvae.run.run import Run
 from pvvae.stored.steps import CLEAN_AVERAGE
@@ -53,8 +53,10 @@ from pvvae.training.monitoring.throughput import CountFlops, MicroBatchWork, Wai
 # --- Captions
 
 
-def check_captions(captions: SourceCaptions) -> None:
-    """Raise ConfigError if no training clip has a caption."""
+def check_captions(captions: SourceCaptions, *, is_new: bool) -> None:
+    """Refuse clips without any caption, and in a new run also captions that mirroring falsifies."""
+    if is_new and captions.mirrored and any(map(names_a_side, captions.train)):
+        raise ConfigError(f"text: captions say left or right, but clips are mirrored; {REMEDY}")
     if not any(captions.train):
         raise ConfigError(
             "text: none of the training clips has a caption; extract the latents again from clips "
@@ -63,16 +65,11 @@ def check_captions(captions: SourceCaptions) -> None:
 
 
 def say_captions(captions: SourceCaptions, encoder: TextEncoder) -> None:
-    """Count the captions that are missing, cut, unreadable, or made wrong by mirroring."""
+    """Count the captions that are missing, cut or unreadable."""
     present = [caption for caption in captions.train if caption]
     lines = [encoder.losses(list(dict.fromkeys(present)), what="different captions examined")]
     if empty := len(captions.train) - len(present):
         lines.append(f"{empty:,} of {len(captions.train):,} clips examined have no caption")
-    if captions.mirrored and (sided := sum(map(names_a_side, present))):
-        lines.append(
-            f"{sided:,} of {len(present):,} captions examined say left or right, but clips are "
-            f"mirrored; {REMEDY}"
-        )
     for line in filter(None, lines):
         say(f"text: {line}")
 
@@ -177,7 +174,7 @@ class DenoiserTrainer:
             self._split = ValidationSplit(config.validation, self.latents.held_out_ids())
         self._text_encoder = None
         if config.text is not None and self.latents.captions is not None:
-            check_captions(self.latents.captions)
+            check_captions(self.latents.captions, is_new=not newest_step(folder))
             self._text_encoder = TextEncoder.open(config.text, device=distributed.device())
             if distributed.is_main():
                 say_captions(self.latents.captions, self._text_encoder)

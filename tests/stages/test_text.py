@@ -240,14 +240,14 @@ def test_clips_that_are_encoded_during_training_bring_their_captions():
     assert end["text_gain"] != 0 and end["fvd"] > 0
 
 
-def test_captions_that_name_a_side_only_after_the_mirroring_are_counted(capsys):
+def test_captions_that_name_a_side_only_after_the_mirroring_stop_a_new_run():
     train("latents", "run=runs/early", "flips=true")
     caption("a red wall on the left")
+    with pytest.raises(ConfigError, match="say left or right, but clips are mirrored; extract"):
+        train("latte", "run=runs/on_early", *TEXT, "latents=runs/early", "steps=1")
     train("latents", "run=runs/late", "flips=true")
-    for name in ("early", "late"):
-        train("latte", f"run=runs/on_{name}", *TEXT, f"latents=runs/{name}", "steps=1")
-        is_said = "4 of 8 captions examined say left or right" in capsys.readouterr().err
-        assert is_said == (name == "early")
+    train("latte", "run=runs/on_late", *TEXT, "latents=runs/late", "steps=1")
+    assert Path("runs/on_late/finished.json").is_file()
 
 
 def test_an_accent_works_in_a_locale_without_it():
