@@ -12,6 +12,7 @@ from arch.ranges import Count, Pixels
 from pvvae import config as codec
 from pvvae import distributed
 from pvvae.autoencoder.tiling import say_if_too_large
+from pvvae.config.layers import users_values
 from pvvae.data.clip_shape import latent_grid
 from pvvae.data.overlap import say_if_trained_on
 from pvvae.data.read_ahead import read_all
@@ -41,9 +42,10 @@ from pvvae.metrics.plugin_scorer import PluginScorer
 from pvvae.metrics.plugins.interface import Metrics, check_metrics
 from pvvae.metrics.results import Results
 from pvvae.pretrained.vae_source import check_trained, open_vae
+from pvvae.run.folder import is_begun
 from pvvae.run.interface import OPTIONAL_WEIGHTS, Input, Interface
 from pvvae.run.items import ItemResults, ResumableItems
-from pvvae.run.progress import say
+from pvvae.run.resume import CURRENT_CHANGES
 from pvvae.run.run import Run
 
 SHOWN = 8
@@ -173,10 +175,12 @@ def _continuer(config: Config, backbone: Backbone, generator: Generator) -> Cont
     check_continued(config.known, backbone, groups=scale.shape[1])
     generator.check_history(key="latte")
     if (learned := generator.facts.history_groups) and config.known not in learned:
-        say(
-            f"known: {latte} never learned to continue {config.known} groups, so its scores will "
-            f"be poor; set known={max(learned)}"
-        )
+        is_chosen = "known" in users_values(CURRENT_CHANGES.get(), {"known": config.known})
+        if not (is_chosen or is_begun(Path(config.run))):
+            raise ConfigError(
+                f"known: {latte} never learned to continue {config.known} groups; set "
+                f"known={max(learned)}, or known={config.known} to score it all the same"
+            )
     denoiser = generator.denoiser(average=config.average).to(device)
     if denoiser.num_classes and not generator.facts.null_label:
         raise ConfigError(

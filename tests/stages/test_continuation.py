@@ -7,11 +7,13 @@ import pytest
 import torch
 
 from launchers import cli
+from pvvae.config.layers import typed_changes
 from pvvae.data.held_out import held_out_clips
 from pvvae.denoiser.sampling import Generation
 from pvvae.errors import ConfigError
 from pvvae.evaluate.continuation import Continuer, Scorer
 from pvvae.run.folder import read_metrics
+from pvvae.run.resume import CURRENT_CHANGES
 from stages import program
 from tests.stages.short import run_stage
 from tests.stages.toy_runs import SMALL, cache, vae_run
@@ -54,6 +56,17 @@ def test_the_frozen_frame_is_scored_on_the_frames_after_the_given_ones(measure, 
     assert found["moving_error_ratio"] > 0
     assert found["frozen_displacement_explained"] == pytest.approx(0, abs=1e-3)
     assert len({found[f"{kind}fvd"] for kind in ("", "untrained_", "reconstruction_")}) == 3
+
+
+def test_an_unlearned_number_of_given_groups_is_scored_only_if_the_user_sets_it(
+    measure, runs, shards
+):
+    words = ["steps=1", "history=1.0", "history_groups=[1]", f"run={runs}/one"]
+    run_stage("latte", shards, runs, *SMALL, *words)
+    with pytest.raises(ConfigError, match="never learned to continue 2 groups; set known=1"):
+        measure(f"latte={runs}/one", "judges=[]")
+    with CURRENT_CHANGES.set(typed_changes({"known": 2})):
+        assert measure(f"latte={runs}/one", "judges=[]")["future_mse"] > 0
 
 
 def test_the_report_shows_each_continuation(measure, tmp_path):
