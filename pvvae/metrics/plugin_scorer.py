@@ -6,6 +6,7 @@ import traceback
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import replace
+from functools import cache
 from pathlib import Path
 from typing import Any
 
@@ -14,6 +15,7 @@ from torch import Tensor
 
 from pvvae import config as codec
 from pvvae import distributed
+from pvvae.config.reading import file_digest
 from pvvae.errors import ConfigError, shown
 from pvvae.files import write_json
 from pvvae.metrics.intervals import jackknife_interval, mean_interval
@@ -172,7 +174,10 @@ class PluginScorer:
         return line
 
     def _protocol(self) -> dict[str, Any]:
-        return {PLUGIN_PREFIX + key: codec.encode(one) for key, one in self._metrics.items()}
+        return {
+            PLUGIN_PREFIX + key: codec.encode(one) | _code_of(type(one))
+            for key, one in self._metrics.items()
+        }
 
     def _labels(self) -> dict[str, Any]:
         used = [one.label for one in self._metrics.values()] + [s.label for s in SCORES.values()]
@@ -204,6 +209,14 @@ class PluginScorer:
             line = next((f":{one.lineno}" for one in reversed(calls) if one.filename == file), "")
             text = shown(f"{type(error).__name__}: {error}", 500)
             raise ConfigError(f"{self._where}.{key}: {text} ({file}{line})") from error
+
+
+@cache
+def _code_of(metric: type[MetricConfig]) -> dict[str, str]:
+    """The digest of a user's file, since scores from before and after an edit do not compare."""
+    if metric.__module__.startswith("pvvae.metrics."):
+        return {}
+    return {"file_digest": file_digest(Path(inspect.getfile(metric)))[:16]}
 
 
 def _is_mean(metric: MetricConfig) -> bool:

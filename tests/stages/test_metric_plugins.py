@@ -15,6 +15,7 @@ from launchers.studies.request import read
 from pvvae.config.reading import read_object
 from pvvae.data.held_out import held_out_clips
 from pvvae.errors import ConfigError
+from pvvae.metrics.plugins import MetricConfig
 from pvvae.report.runs.comparison import comparison
 from pvvae.report.runs.page import report_page
 from pvvae.run import items
@@ -167,6 +168,18 @@ def test_validation_clips_and_test_clips_are_scored_apart():
 def test_a_metrics_file_is_an_input_of_only_the_runs_that_use_it():
     users = [name for name in STAGES if "plugins[edges.py]" in recorded(Path("runs", name))]
     assert users == ["vae", "latte", "rebuilt", "continued"]
+
+
+def test_scores_from_before_and_after_an_edit_of_the_metric_are_not_compared(monkeypatch):
+    monkeypatch.setattr(registry, "_members", {k: dict(v) for k, v in registry._members.items()})
+    for name, factor in (("first", "1"), ("second", "2")):
+        registry._members[MetricConfig].pop("edited", None)
+        text = EXAMPLES[0].replace("edge_error", "edited").replace("127.5", factor)
+        Path(f"{name}.py").write_text(text)
+        words = f"plugins=[{name}.py, {PLUGIN}]", "controls=false", "metrics=null"
+        train("rebuilt", f"run={name}", *words, "metrics={mine: {name: edited}}")
+    with pytest.raises(ConfigError, match=r"different protocols: .*metric_mine.file_digest"):
+        comparison([Path("first"), Path("second")], format="markdown")
 
 
 def test_reports_and_comparisons_show_the_stored_labels_as_text(monkeypatch):
