@@ -56,19 +56,6 @@ def with_own_rates(stages: Sequence[Stage], files: SizeFiles) -> tuple[list[Stag
     return changed, list(filter(None, dict.fromkeys(notes)))
 
 
-def rates_of_another(
-    variables: Mapping[str, str], size: Size, keys: Mapping[str, Any]
-) -> list[str]:
-    """A line if the key ``optimizer.name`` also changes stages that ``optimizer=`` would leave."""
-    name = keys.get("optimizer.name", PAPERS)
-    if name == PAPERS or not size.keep_adamw:
-        return []
-    return [
-        f"optimizer.name: gives {name} to every stage; optimizer={name} would leave "
-        f"{' and '.join(size.keep_adamw)} with AdamW, which is faster there at this size"
-    ]
-
-
 def with_optimizer(stage: Stage, name: str, size: Size, keys: Mapping[str, Any]) -> Stage:
     """Switch a stage to the named optimizer, with ``lr: auto`` if that can follow the width.
 

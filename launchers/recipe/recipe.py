@@ -31,7 +31,6 @@ from launchers.recipe.optimizer import (
     PAPERS,
     chosen_optimizer,
     named_optimizer,
-    rates_of_another,
     with_larger_micro_batches,
     with_own_rates,
 )
@@ -199,7 +198,7 @@ def apply_recipe(
     recipe.stages, on_rates = with_own_rates(resolve(recipe.stages, derived), files)
     recipe.notes += clip_keys.disagreement(recipe.stages)
     recipe.notes += untrained_size(recipe.stages, keys) if VAE not in variables else ()
-    recipe.notes += [*rates_of_another(variables, size, keys), *on_rates]
+    recipe.notes += on_rates
     return recipe
 
 

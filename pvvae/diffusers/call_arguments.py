@@ -1,7 +1,6 @@
 """The arguments of a call of ``PVPipeline``, turned into one value for each video."""
 
 import io
-import warnings
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
@@ -48,11 +47,6 @@ def given_first(first: Any, *, group: int, from_end: bool) -> list[Given]:
     frames = [_frames(image, key="first") for image in first]
     if len({frame.shape for frame in frames}) > 1 or (len(frames) <= group and not from_end):
         return [*frames]
-    warnings.warn(
-        f"first: these {len(frames)} images are taken as the frames of one video, and those that "
-        "it does not need are left out; pass image= for a video of each, or video= for this",
-        stacklevel=5,
-    )
     return [np.concatenate(frames)]
 
 

@@ -22,9 +22,7 @@ from pvvae.pretrained.weight_files import CONFIG
 from pvvae.run.declarations import interface_of
 from pvvae.run.fingerprints import path_in_run
 from pvvae.run.folder import read_config, run_of
-from pvvae.run.inputs import in_words
-from pvvae.run.outdated import changes_under
-from pvvae.run.progress import progress, say
+from pvvae.run.progress import progress
 
 LATENTS = ("latents_mean", "latents_std")
 """What pipelines of diffusers normalise latents by, as keys of a VAE's config."""
@@ -77,8 +75,6 @@ def channel_facts(latents: Path, *, vae: PredictiveVAE, run: Path) -> ChannelFac
             f"{latents}: has latents of another encoder, that of {maker}, not of "
             f"{run}; name the latents that {run} made"
         )
-    if changes := [change for change in changes_under(latents) if change.input.holds != "encoder"]:
-        say(f"{latents}: its statistics are out of date: {in_words(changes)}")
     with expected_form(path):
         mean, std = (tuple(map(float, facts[name])) for name in ("mean", "std"))
         return ChannelFacts(mean, std, f"{int(facts['count'])} clips, {latents}")

@@ -79,10 +79,6 @@ def test_the_advice_for_muon_beside_a_deepspeed_file_gives_muons_rate():
     assert chosen(configs["predictive"]) == ("muon", 0.000667)
 
 
-def test_the_key_says_where_it_differs_from_the_variable():
-    assert "optimizer=muon would leave latte" in paper("size=tiny", "optimizer.name=muon").notes[-1]
-
-
 @pytest.mark.parametrize("variables", [None, {"size": "full"}])
 def test_in_the_rows_of_a_study(variables):
     rows = {"AdamW": {}, "Muon": {"vae": {"optimizer.name": "muon"}}}

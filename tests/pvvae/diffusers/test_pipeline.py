@@ -69,10 +69,9 @@ def test_a_list_of_images_is_a_batch(tube, tmp_path):
     assert [tuple(video[0, 0, 0]) for video in twice] == [COLOURS[i] for i in (0, 0, 1, 1)]
 
 
-def test_five_images_are_still_a_video_and_a_warning_names_the_batch(tube):
+def test_five_images_are_a_video(tube):
     frames = [*IMAGES, *IMAGES[:2]]
-    with pytest.warns(UserWarning, match="frames of one video.*image="):
-        made = tube(first=frames, seed=0, **FAST).frames
+    made = tube(first=frames, seed=0, **FAST).frames
     assert np.array_equal(made[:, :5], np.stack(frames)[None])
     assert np.array_equal(tube(video=frames, seed=0, **FAST).frames, made)
     assert len(tube(video=[frames, frames], **FAST).frames) == 2
