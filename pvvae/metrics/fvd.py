@@ -83,7 +83,7 @@ class VideoDistance:
 
     fvd: float
     kvd: float | None
-    """None for paired sets, on which it is not defined: see ``kernel_distance``."""
+    """None for paired sets, whose score is the rFVD alone."""
     fvd_interval: ConfidenceInterval | None
     kvd_interval: ConfidenceInterval | None
     num_real: int
@@ -309,12 +309,12 @@ def _by(size: tuple[int, ...] | None) -> str:
     return "x".join(map(str, size or ()))
 
 
-def kernel_distance(real: Tensor, generated: Tensor) -> float:
+def kernel_distance(real: Tensor, generated: Tensor, *, paired: bool = False) -> float:
     """Unbiased MMD^2 of features (N, d) and (M, d) under k(x, y) = (x . y / d + 1)^3, in float64.
 
     Kernel and estimator as TATS and LVDM report it. All samples at once: no subsets, no factor of
-    1000 (those belong to KID). Unbiased, so it can be negative. Not for reconstructions: pairs of a
-    clip and its own copy sit in the cross term and pull it far below zero.
+    1000 (those belong to KID). Unbiased, so it can be negative. With ``paired``, row i of one set
+    may be a copy of row i of the other. Such pairs would pull it far below zero, and are left out.
 
     Raises:
         ConfigError: if a set has fewer than two clips.
@@ -324,7 +324,9 @@ def kernel_distance(real: Tensor, generated: Tensor) -> float:
         raise ConfigError(f"KVD needs at least 2 clips in each set, got {num} and {other}")
     x, y = real.double(), generated.double()
     within = _within(x) / (num * (num - 1)) + _within(y) / (other * (other - 1))
-    return float(within - 2.0 * _kernel(x, y).mean())
+    cross = _kernel(x, y)
+    between = (cross.sum() - cross.trace()) / (num * (num - 1)) if paired else cross.mean()
+    return float(within - 2.0 * between)
 
 
 def _kernel(x: Tensor, y: Tensor) -> Tensor:

@@ -4,6 +4,7 @@ import json
 import time
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
+from functools import partial
 from pathlib import Path
 from statistics import fmean
 from typing import Any
@@ -38,8 +39,9 @@ from pvvae.evaluate.folder_comparison.settings import (
     OF_SETS,
     ComparisonSettings,
 )
+from pvvae.metrics.fvd import kernel_distance
 from pvvae.metrics.inception_score import C3D, I3D_K400, InceptionScore
-from pvvae.metrics.intervals import mean_interval
+from pvvae.metrics.intervals import jackknife_interval, mean_interval
 from pvvae.metrics.per_frame import GROUP, PerFrame
 from pvvae.metrics.pixel_errors import with_inflation
 from pvvae.metrics.results import FRAME_PROTOCOL, Results, Value
@@ -114,7 +116,6 @@ def _reading(letter: str, clips: ClipSet, side: str, rows: Sequence[ItemRow]) ->
 
 LOSSY = "B is not lossless, and its codec counts as error (x264 at crf 18: FVD 14)"
 """We measured that FVD between 64 real clips of 17 frames and their copies encoded with x264."""
-PAIRS = "if B's clips are reconstructions, as names shared with A suggest, KVD is far too low"
 
 
 @dataclass(kw_only=True)
@@ -179,8 +180,12 @@ def _distances(
             values |= distance.values()
             found.protocol["fvd"] = distance.protocol
             found.facts["floor"] = {"fvd": distance.floor, "clips": distance.num_floor}
-    if "kvd" in values and sets.same_names:
-        values["kvd"] = _with_notes(values["kvd"], [PAIRS])
+    if "kvd" in values and sets.same_names:  # B's clips may be reconstructions of A's
+        kvd = partial(kernel_distance, paired=True)
+        pairs = videos.collected(real=True), videos.collected(real=False)
+        value = kvd(*pairs)
+        ends = jackknife_interval(value, kvd, *pairs, paired=True, seed=question.seed)
+        values["kvd"] = Value(value=value, interval=ends)
     found.metrics |= {name: value for name, value in values.items() if question.asks(name)}
     found.weights["i3d"] = videos_of(question).weights_digest()
 

@@ -13,7 +13,7 @@ from pvvae.evaluate.folder_comparison import comparison
 from pvvae.evaluate.folder_comparison.clips import ClipMeasurer, table
 from pvvae.evaluate.folder_comparison.comparison import measure_sets
 from pvvae.evaluate.folder_comparison.settings import ComparisonSettings
-from pvvae.metrics.fvd import FVD
+from pvvae.metrics.fvd import FVD, kernel_distance
 from pvvae.metrics.i3d import I3D
 from pvvae.metrics.inception_score import C3D, inception_score
 from pvvae.metrics.lpips import LPIPS
@@ -87,7 +87,8 @@ def test_values_are_those_of_the_metrics_themselves(
         frames["lpips"].append(perceptual(recon, x))
     distance, pairs = videos.compute(), videos.compute(paired=True)
     assert found.metrics["fvd"].value == distance.fvd
-    assert found.metrics["kvd"].value == distance.kvd
+    sides = videos.collected(real=True), videos.collected(real=False)
+    assert found.metrics["kvd"].value == kernel_distance(*sides, paired=True)
     assert found.metrics["rfvd"].interval == pairs.fvd_interval
     assert "2 clips, fewer than I3D's 400 features" in str(found.metrics["fvd"].note)
     for name, values in frames.items():
@@ -227,3 +228,9 @@ def test_what_was_measured_of_the_same_files_in_the_same_way_is_used(
 
 def _interrupted(*_: Any, **__: Any) -> None:
     raise KeyboardInterrupt
+
+
+@pytest.mark.usefixtures("remembered")
+def test_the_kvd_between_a_folder_and_its_copy_is_zero(folders: Path) -> None:
+    found = ask(folders, "kvd", b="A").metrics["kvd"]
+    assert found.value == pytest.approx(0, abs=1e-6) and found.note is None
