@@ -134,7 +134,7 @@ def resume(path: Path, sets: Mapping[str, Any]) -> Start:
     stored = read_config(folder)
     if data != stated and value_at(stored, "optimizer.name") == value_at(data, "optimizer.name"):
         settings = codec.apply_values(settings, {"optimizer.lr": value_at(stored, "optimizer.lr")})
-    run, config = decode(migrate(folder, stored, settings), path)
+    run, config = decode(migrate(folder, settings), path)
     kept = codec.differences(resolved(config), with_defaults(current, config))
     # first_windows_note explains this one, where it makes a difference.
     kept = [line for line in kept if not line.startswith("windows: ")]

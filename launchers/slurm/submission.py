@@ -316,7 +316,7 @@ class _Submission:
             if (
                 (needs & dead and record["when"] == "afterok")
                 or (end == "failed" and not held_up)
-                or ((lost or held_up) and "sbatch" not in record)  # an earlier release's job
+                or ((lost or held_up) and not record["sbatch"])
                 or record["revivals"] > REVIVALS
             ):
                 print(f"{name}: {f'job {job} ' if job else ''}is not submitted again")

@@ -75,7 +75,7 @@ class PipelineRuns:
         for path in sorted(p for folder in folders for p in Path(folder).glob("*/config.yaml")):
             with suppress(ConfigError):  # a run that cannot be decoded matches nothing
                 if is_finished(run := path.parent) and MIGRATED not in read_provenance(run):
-                    self._runs[run] = as_in_study(read_config(run), path)
+                    self._runs[run] = as_in_study(read_config(run, as_written=True), path)
 
     def find(self, plain: Mapping[str, Any]) -> Path | None:
         """A complete, up-to-date run with this config, seed and inputs, if there is one."""

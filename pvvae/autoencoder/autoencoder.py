@@ -38,6 +38,7 @@ from pvvae.errors import said_of
 from pvvae.model import PredictiveVAE
 from pvvae.pretrained.stored_facts import PredictionFacts
 from pvvae.pretrained.vae_folder import AutoencoderConfig, write_folder
+from pvvae.stored.steps import upgraded
 from pvvae.user_values import check_pixel_range, whole_number
 
 if TYPE_CHECKING:
@@ -168,8 +169,8 @@ class Autoencoder(nn.Module):
     def load_state_dict(
         self, state_dict: Mapping[str, Any], strict: bool = True, assign: bool = False
     ) -> Any:
-        """Load weights, whose names may have the prefix ``vae.`` of earlier releases."""
-        named = {name.removeprefix("vae."): tensor for name, tensor in state_dict.items()}
+        """Load weights, whichever release has stored them."""
+        named = upgraded("weights", state_dict)
         return super().load_state_dict(named, strict=strict, assign=assign)
 
     @property

@@ -33,8 +33,6 @@ WORD_BYTES = 96
 """Maximum bytes per part of a file name: two parts and a temporary suffix must fit in 255."""
 UNSAFE = re.compile(r"""[/\\:*?<>"'|$`;&!\x00-\x1f\x7f-\x9f\u202a-\u202e\u2066-\u2069]""")
 """Characters that shells interpret, Windows forbids in file names, or terminals do not show."""
-FORMERLY_UNSAFE = re.compile(r"[/\x00-\x1f]")
-"""The characters that releases before 0.5.0 replaced in file names; used to find their files."""
 
 
 def clip_path(run: Path, index: int) -> Path:

@@ -192,7 +192,7 @@ def clips_learned_by(run: Path) -> LearnedClips:
         settings, subset = training["latents"], _folder(run, training.get("subset"))
         if is_cached := isinstance(settings, str):
             run = path_in_run(run, settings)
-            settings = {"windows": "first"} | read_config(run)
+            settings = read_config(run)
         return replace(
             found,
             train=subset or _folder(run, settings["train"]),

@@ -1,10 +1,9 @@
 """``generator.json``: the latents that a run of stage latte learned, and the VAE that made them.
 
-Runs of earlier releases have no such file. Theirs are looked up in the folder of latents, as long
-as that still holds the ones that they were trained on.
+Without that file, they are looked up in the folder of latents, as long as that still holds the ones
+that the run was trained on.
 """
 
-from contextlib import suppress
 from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any
@@ -26,6 +25,7 @@ from pvvae.run.folder import checkpoint_folders, is_run, read_config
 from pvvae.run.inputs import GENERATOR
 from pvvae.run.resume import is_accepted
 from pvvae.run.trust import check_stored_vae
+from pvvae.stored.steps import with_deviations
 
 MEASURED = "latents.json"
 """In a run that encodes while it trains: the scale that it measured before its first step."""
@@ -82,7 +82,7 @@ def latent_record(run: Path) -> LatentRecord:
     """Describe the latents that a run of stage latte was trained on, and the VAE that made them.
 
     Raises:
-        ConfigError: if it is of another stage, or of an earlier release and its latents are gone.
+        ConfigError: if it is of another stage, or has no record and its latents are gone.
     """
     plain, path = read_config(run), run / GENERATOR
     if LATENTS not in plain:
@@ -90,22 +90,14 @@ def latent_record(run: Path) -> LatentRecord:
             f"{run} is a run of stage {plain.get('stage')}; sampling needs one of stage latte"
         )
     load_run_plugins(run, plain)
-    if path.is_file():
-        record = codec.decode(LatentRecord, formats.check(read_object(path), path), str(path))
-        return record if record.latents.data_std else _completed(record, run, plain)
-    return _looked_up(run, _scale(run, plain[LATENTS]))
-
-
-def _completed(record: LatentRecord, run: Path, plain: dict[str, Any]) -> LatentRecord:
-    """A record of pvvae 0.3.0 with the measured deviations and class sizes, if they are known."""
-    known = record.latents
-    if not plain.get("channel_weighting"):
-        known = replace(known, data_std=known.std)
-    with suppress(ConfigError):
-        found = latents_of(_scale(run, plain[LATENTS]))
-        if (found.mean, found.classes) == (known.mean, known.classes):
-            known = replace(known, data_std=found.std, class_clips=found.class_clips)
-    return replace(record, latents=known)
+    if not path.is_file():
+        return _looked_up(run, _scale(run, plain[LATENTS]))
+    record = formats.check(read_object(path), path)
+    with expected_form(path):
+        record["latents"] = with_deviations(
+            record["latents"], plain, lambda: codec.encode(latents_of(_scale(run, plain[LATENTS])))
+        )
+    return codec.decode(LatentRecord, record, str(path))
 
 
 def scale_of(run: Path) -> LatentScale:

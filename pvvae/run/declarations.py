@@ -2,7 +2,7 @@
 
 ``plain`` is a config as a dictionary, whose key ``stage`` names the stage. If this process has
 imported that stage, its declaration is used, and otherwise the copy in the run's provenance.
-Failing both, it is guessed from names, which serves runs, stages and plugins from before 0.6.
+Failing both, ``pvvae.stored.interfaces`` infers it from names.
 """
 
 import re
@@ -15,7 +15,8 @@ from typing import Any, get_args
 from pvvae import formats
 from pvvae.config.reading import read_object
 from pvvae.errors import ConfigError
-from pvvae.run.interface import DECLARED, NETWORKS, Input, Interface, Output
+from pvvae.run.interface import DECLARED, Input, Interface, Output
+from pvvae.stored.interfaces import undeclared_input, undeclared_interface
 from pvvae.stored.steps import PROVENANCE as PROVENANCE
 from pvvae.stored.steps import upgraded
 
@@ -37,66 +38,6 @@ def read_provenance(folder: Path) -> dict[str, Any]:
     return upgraded("provenance", provenance)
 
 
-# --- Guessed interfaces
-
-# These tables never grow: a new stage declares its interface.
-OUTPUTS: Mapping[str, Output] = {
-    "image_pretrain": "image_vae", "predictive": "video_vae", "decoder_finetune": "decoder",
-    "extract_latents": "latents", "latte": "denoiser", "generate": "samples",
-    "evaluate_reconstruction": "reconstruction_scores", "evaluate_generation": "generation_scores",
-    "evaluate_continuation": "continuation_scores", "add_camera_motion": "crops",
-    "measure_reconstruction": "reconstruction_speed", "measure_training": "training_speed",
-    "pick_clips": "picked_clips",
-}  # fmt: skip
-BY_PREFIX: Mapping[str, Interface] = {
-    "evaluate": Interface(output="scores", hardware="one_gpu"),
-    "show": Interface(output="pictures", hardware="one_gpu"),
-    "measure": Interface(output="scores", hardware="one_process"),
-}
-TRAINING = tuple(stage for stage, output in OUTPUTS.items() if output in NETWORKS)
-PASSING = ("init", "early.vae", "early.real")
-"""Inputs that do not affect the remaining steps of a training run."""
-HOLDS: Mapping[Any, str] = {
-    "shards": r"(data\.|latents\.)?(train|held_out)|data\.more\[\d+\]\.train",
-    "latents": "latents",
-    "samples": "samples",
-    "generator": "latte",
-    "encoder": r"latents\.vae",
-    "weights": r"(.*\.)?(vae|weights|predictor|image_vae|latte|teacher|init|model|control|c3d"
-    r"|c3d_mean|judges(\[\d+\])?)",
-    "clips": r"(.*\.)?(clips|real|first|manifest|samples|nearest|subset|validation|picked|encoded)",
-}
-REQUIRED = ("clips", "real", "first", "nearest", "vae", "predictor", "teacher", "init")
-
-
-def guessed_interface(plain: Mapping[str, Any]) -> Interface:
-    """The interface of a config's stage, without its inputs."""
-    stage, data = str(plain.get("stage")), plain.get("data")
-    usual = BY_PREFIX.get(stage[: max(stage.find("_"), 0)], Interface(output="other"))
-    return Interface(
-        output=OUTPUTS.get(stage, usual.output),
-        trains="steps" in plain or stage in TRAINING,
-        hardware="cpus" if OUTPUTS.get(stage) in ("crops", "picked_clips") else usual.hardware,
-        clip_section="data" if isinstance(data, Mapping) and data.get("buckets") else None,
-    )
-
-
-def guessed_input(key: str, stage: str) -> Input:
-    """The input that a key names. Any other text may be a path too, which a job then waits for."""
-    holds = next((kind for kind, keys in HOLDS.items() if re.fullmatch(keys, key)), None)
-    if holds is None or stage.startswith("measure_"):
-        return Input("files", use="unrecorded", required=False)
-    if key in PASSING[1:]:
-        return Input(holds, use="monitoring", required="early.num")
-    return Input(
-        "encoder" if (key, stage) == ("vae", "extract_latents") else holds,
-        use="start" if key == "init" else "validation" if key.endswith("held_out") else "result",
-        required=key in REQUIRED or holds not in ("weights", "clips"),
-    )
-
-
-# --- Declared interfaces
-
 INTERFACE = "interface"
 """The key under which a run's provenance.json stores the declaration of its stage."""
 INDEXED = ("shards", "latents")
@@ -113,7 +54,7 @@ class NamedInput(Input):
 
 def interface_of(plain: Mapping[str, Any], run: Path | None = None) -> Interface:
     """The interface of the stage that a config names. It is guessed if none was declared."""
-    return _declared(plain, run) or guessed_interface(plain)
+    return _declared(plain, run) or Interface(**undeclared_interface(plain))
 
 
 def stage_order(stage: str) -> tuple[int, str]:
@@ -136,7 +77,7 @@ def declared_inputs(plain: Mapping[str, Any], run: Path | None = None) -> dict[s
     for key, text, is_registered in _strings(plain, ""):
         one = interface.inputs.get(re.sub(r"\[\d+\]", "", key)) if interface else None
         if one is None and (is_registered or not interface) and key not in ("stage", "run"):
-            one = guessed_input(key, str(plain.get("stage")))
+            one = Input(**undeclared_input(key, str(plain.get("stage"))))
         if one is not None:
             found[key] = NamedInput(**vars(one), name=text)
     last = sorted((key for key in found if found[key].holds in INDEXED), key=lambda key: "[" in key)

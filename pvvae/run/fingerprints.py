@@ -9,7 +9,7 @@ import hashlib
 import json
 import os
 import re
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
@@ -129,9 +129,10 @@ BOXES = Path(__file__).parents[1] / "pretrained" / "models"
 SAMPLED, BLOCK = 2**23, 2**12
 """The bytes that are read of one input, and the size of each block. Ours: this takes milliseconds,
 and samples a file of weights so densely that training any part of the network changes a block."""
-FEWEST = 3
-"""The least number of blocks that are read of each file: its first, middle and last. Samples all
-have the same size, and continuations of the same clips also begin alike."""
+SAMPLING: Mapping[str, Any] = {"links": True, "fewest": 3}
+"""Whether links to folders are followed, and the least number of blocks that are read of each file:
+its first, middle and last. Samples all have the same size, and continuations of the same clips also
+begin alike."""
 NOTES = (".json", ".jsonl", ".txt", ".md", ".yaml", ".csv", ".html", ".log", ".samples", ".details")
 """Endings of files that may come and go beside clips or weights without changing them."""
 SETTINGS = ("config.json", "latte.json")
@@ -147,14 +148,15 @@ class Fingerprint:
     """The step of the checkpoint, if the input is a training run."""
 
 
-def fingerprint(name: str, *, encoder: bool = False, former: bool = False) -> Fingerprint | None:
+def fingerprint(
+    name: str, *, encoder: bool = False, sampling: Mapping[str, Any] = SAMPLING
+) -> Fingerprint | None:
     """The fingerprint of a path, an address, ``box:NAME`` or ``hub:NAME``; None if it has none.
 
     Args:
         name: as a config gives it.
         encoder: whether only the encoder of a VAE is used.
-        former: as release 0.3 computed it, to compare with what that recorded. It read less of
-            many files, and did not follow links to folders.
+        sampling: how files are sampled.
     """
     with suppress(ConfigError, OSError):  # whoever opens the input says what is wrong with it
         if is_remote(name):
@@ -163,15 +165,15 @@ def fingerprint(name: str, *, encoder: bool = False, former: bool = False) -> Fi
         if path is None or not path.exists() or lost_file(path):  # what is gone has not changed
             return None
         if (path / "config.yaml").is_file():
-            return _of_run(path, encoder=encoder, former=former)
+            return _of_run(path, encoder=encoder, sampling=sampling)
         if (path / "index.json").is_file():
             return _known(digest_of_index(path / "index.json"))
-        return _of_files(path, former=former)
+        return _of_files(path, **sampling)
     return None
 
 
 def recorded(run: Path) -> dict[str, Fingerprint]:
-    """The fingerprints that a run has recorded; none for a run of an earlier release.
+    """The fingerprints that a run has recorded; none if it has no record.
 
     Raises:
         ConfigError: if the record is damaged.
@@ -212,13 +214,13 @@ def _local(name: str) -> Path | None:
     return None
 
 
-def _of_run(run: Path, *, encoder: bool, former: bool) -> Fingerprint | None:
+def _of_run(run: Path, *, encoder: bool, sampling: Mapping[str, Any]) -> Fingerprint | None:
     plain = peek_config(run)
     output = interface_of(plain, run).output if isinstance(plain, dict) else None
     if output == "latents":
         return _known(index_digest(run))
     if output == "samples":
-        return _of_files(run / "clips", former=former) if (run / FINISHED).exists() else None
+        return _of_files(run / "clips", **sampling) if (run / FINISHED).exists() else None
     if output == "files":
         return _of_results(run) if (run / FINISHED).exists() else None
     if encoder and output == "decoder":  # its encoder is the one that it started from
@@ -235,12 +237,12 @@ def _of_results(run: Path) -> Fingerprint:
     """Fingerprint a run of a user's stage, whose results may be small files of any type."""
     own = {*RUN_NOTES, "config.yaml", "metrics.jsonl"} - {FINISHED}
     tables = [path for path in run.glob("[!.]*") if path.suffix in NOTES and path.name not in own]
-    found = (_of_files(path, former=False) for path in (run, *sorted(tables)))
+    found = (_of_files(path, **SAMPLING) for path in (run, *sorted(tables)))
     return Fingerprint(digest_of([one and one.digest for one in found]))
 
 
-def _of_files(path: Path, *, former: bool) -> Fingerprint | None:
-    files = [path] if path.is_file() else sorted(_files(path, links=not former))
+def _of_files(path: Path, *, links: bool, fewest: int) -> Fingerprint | None:
+    files = [path] if path.is_file() else sorted(_files(path, links=links))
     if not files:
         return None
     digest, blocks = hashlib.sha256(), SAMPLED // len(files) // BLOCK
@@ -248,7 +250,7 @@ def _of_files(path: Path, *, former: bool) -> Fingerprint | None:
         size = file.stat().st_size
         digest.update(os.fsencode(f"{file.relative_to(path)}\0{size}\0"))
         offsets: Sequence[int] = (0, size // 2, max(0, size - BLOCK))
-        if former or blocks >= FEWEST:
+        if blocks >= fewest:
             offsets = range(0, size, max(BLOCK, -(-size // blocks))) if blocks else ()
         if offsets:
             with file.open("rb") as opened:

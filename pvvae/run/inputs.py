@@ -29,6 +29,7 @@ from pvvae.run.fingerprints import (
     plugin_in_run,
     recorded,
 )
+from pvvae.stored import former
 
 GENERATOR = "generator.json"
 """In a run of stage latte: the latents that it learns, and where their VAE is."""
@@ -182,9 +183,9 @@ def in_words(changes: list[Change]) -> str:
 
 
 def _fingerprint(one: NamedInput, *, then: Fingerprint | None = None) -> Fingerprint | None:
-    """The input's current fingerprint, or ``then`` if that matches by release 0.3's method."""
+    """The input's current fingerprint, or ``then`` if that matches by the former sampling."""
     name, encoder = one.name, one.holds == "encoder"
     now = fingerprint(name, encoder=encoder)
     if None not in (then, now) and now != then:
-        return then if fingerprint(name, encoder=encoder, former=True) == then else now
+        return then if fingerprint(name, encoder=encoder, sampling=former.SAMPLING) == then else now
     return now

@@ -203,7 +203,7 @@ def check_same_as_trunk(trunk: Path, plain: Mapping[str, Any], config: Any) -> N
 
 def forbidden_changes(folder: Path, plain: Mapping[str, Any], config: Any) -> list[str]:
     """The differences, as ``key: before != now``, with which a begun run cannot go on."""
-    then = read_config(folder)
+    then = read_config(folder, as_written=True)
     now = restricted(plain, then) if config is None else plain
     found = codec.differences(bound(with_defaults(then, config)), bound(now))
     return [line for line in found if not _may_change(line.partition(": ")[0], folder, plain)]
@@ -216,7 +216,8 @@ def changes(folder: Path, plain: Mapping[str, Any]) -> list[str]:
     """
     if not is_begun(folder):
         return []
-    then = {key: value for key, value in read_config(folder).items() if key != "run"}
+    then = read_config(folder, as_written=True)
+    then.pop("run", None)
     return codec.differences(then, restricted(plain, then))
 
 
@@ -263,7 +264,7 @@ def _may_change(path: str, folder: Path, plain: Mapping[str, Any]) -> bool:
         return True
     if path == "objective.drop":  # what "batch" was before it drew one number for all micro-batches
         return (value_at(read_config(folder), path), value_at(plain, path)) == ("batch", "slot")
-    migrated = migrated_settings(folder, read_config(folder))
+    migrated = migrated_settings(folder)
     return path in FREE_GOING_ON or (path, value_at(plain, path)) in migrated.items()
 
 

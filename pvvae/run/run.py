@@ -50,7 +50,6 @@ from pvvae.run.folder import (
     is_finished,
     lines_until,
     newest_step,
-    read_config,
     run_of,
 )
 from pvvae.run.inputs import GENERATOR, keep_inputs, notes_on_inputs
@@ -225,9 +224,7 @@ class Run:
                 (self.folder / name).unlink(missing_ok=True)
         else:
             shards = data_named(self._plain).values()
-            for line in going_on(
-                self.folder, read_config(self.folder), self._plain, shards, goes_on=goes_on
-            ):
+            for line in going_on(self.folder, self._plain, shards, goes_on=goes_on):
                 say(line)
         if not (self.folder / INHERITED).exists() and (inherited := config.inherited()):
             write_json(self.folder / INHERITED, inherited)

@@ -1,6 +1,6 @@
 """Continuing a run that an earlier release began, with the behaviour that it began with.
 
-``stored`` is the config in the run's folder, and ``plain`` the one that it is to continue with.
+``stored`` is the config as its folder has it, and ``plain`` the one that it is to continue with.
 """
 
 import re
@@ -12,7 +12,7 @@ from typing import Any
 from pvvae.config import apply_values
 from pvvae.config.codec import name_in_configs
 from pvvae.config.layers import ABSENT, found_at
-from pvvae.config.reading import read_object, read_yaml_text
+from pvvae.config.reading import read_config_file, read_object, read_yaml_text
 from pvvae.errors import ConfigError
 from pvvae.files import write_json
 from pvvae.stored.steps import PROVENANCE
@@ -29,8 +29,9 @@ def _is_first_release(stored: Mapping[str, Any]) -> bool:
     return "accept_data" not in stored
 
 
-def migrated_settings(folder: Path, stored: Mapping[str, Any]) -> dict[str, Any]:
+def migrated_settings(folder: Path) -> dict[str, Any]:
     """The settings, by key path, that make this release continue an older run unchanged."""
+    stored = _written(folder)
     needed = _equivalents(stored)
     if _is_first_release(stored) or (needed.keys() & {"class_shares", "windows"}) - stored.keys():
         return needed
@@ -38,9 +39,9 @@ def migrated_settings(folder: Path, stored: Mapping[str, Any]) -> dict[str, Any]
     return recorded if isinstance(recorded, dict) else {}
 
 
-def migrate(folder: Path, stored: Mapping[str, Any], plain: Mapping[str, Any]) -> dict[str, Any]:
+def migrate(folder: Path, plain: Mapping[str, Any]) -> dict[str, Any]:
     """Adapt the config ``plain`` to behave as it did in the release that began the run."""
-    needed = migrated_settings(folder, stored)
+    needed = migrated_settings(folder)
     return apply_values(plain, {k: v for k, v in _equivalents(plain).items() if k in needed})
 
 
@@ -59,36 +60,32 @@ def _equivalents(plain: Mapping[str, Any]) -> dict[str, Any]:
 
 
 def going_on(
-    folder: Path,
-    stored: Mapping[str, Any],
-    plain: Mapping[str, Any],
-    shards: Iterable[str],
-    *,
-    goes_on: bool,
+    folder: Path, plain: Mapping[str, Any], shards: Iterable[str], *, goes_on: bool
 ) -> Iterator[str]:
     """Record how a run continues before its config is rewritten, and yield lines for the user.
 
     ``shards`` are the folders of its data, and ``goes_on`` is whether it has work left.
     """
-    known, needed = _provenance(folder), migrated_settings(folder, stored)
+    known, needed = _provenance(folder), migrated_settings(folder)
     applied = {key: new for key, new in needed.items() if _at(plain, key) == new}
     if applied and applied != known.get(MIGRATED):
         write_json(folder / PROVENANCE, known | {MIGRATED: applied})
-    if goes_on and (line := _set_aside_old_rollouts(folder, stored)):
+    if goes_on and (line := _set_aside_old_rollouts(folder)):
         yield line
-    for reason in numeric_changes(folder, stored, plain, shards) if goes_on else ():
+    for reason in numeric_changes(folder, plain, shards) if goes_on else ():
         yield f"{folder}: numbers will differ from the release that began it: {reason}"
 
 
-def _set_aside_old_rollouts(folder: Path, stored: Mapping[str, Any]) -> str | None:
+def _set_aside_old_rollouts(folder: Path) -> str | None:
     """Move aside the samples of an unfinished pre-0.4.0 rollout; return a message if it had any.
 
     That release changed how given frames are picked and encoded, so the rest would not match them.
     """
+    stored = _written(folder)
     if stored.get("stage") != "generate" or not stored.get("known"):
         return None
     known = _provenance(folder)
-    if "class_shares" not in migrated_settings(folder, stored) or known.get(RESTARTED):
+    if "class_shares" not in migrated_settings(folder) or known.get(RESTARTED):
         return None
     clips, aside = folder / "clips", folder / "clips_before_0.4"
     if count := len(list(clips.glob("[!.]*.npy"))):
@@ -102,13 +99,11 @@ def _set_aside_old_rollouts(folder: Path, stored: Mapping[str, Any]) -> str | No
     )
 
 
-def numeric_changes(
-    folder: Path, stored: Mapping[str, Any], plain: Mapping[str, Any], shards: Iterable[str]
-) -> Iterator[str]:
+def numeric_changes(folder: Path, plain: Mapping[str, Any], shards: Iterable[str]) -> Iterator[str]:
     """Why a run that continues with ``plain`` on ``shards`` will differ from an unbroken one."""
-    if not _is_first_release(stored):
+    if not _is_first_release(stored := _written(folder)):
         return
-    for key, value in migrated_settings(folder, stored).items():
+    for key, value in migrated_settings(folder).items():
         if _at(plain, key) != value:
             yield f"it began with what is now {key}={value}"
     if stored.get("discriminator"):
@@ -155,6 +150,10 @@ def keys_in_command(provenance: Mapping[str, Any], path: Path) -> tuple[str, ...
     name = re.escape(name_in_configs(path) or path.name)
     found = re.search(rf"[ /]{name}( .*)?$", str(provenance.get("command")))
     return tuple(re.findall(r" ([\w.]+)=", found[1] or "")) if found else None
+
+
+def _written(folder: Path) -> dict[str, Any]:
+    return read_config_file(folder / "config.yaml")
 
 
 def _provenance(folder: Path) -> dict[str, Any]:

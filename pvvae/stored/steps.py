@@ -7,6 +7,7 @@ shared or read-only, and it leaves a mapping of a later form as it is.
 import functools
 import re
 from collections.abc import Callable, Mapping, Sequence
+from contextlib import suppress
 from pathlib import Path
 from typing import Any, Literal
 
@@ -17,7 +18,9 @@ from pvvae.errors import ConfigError
 type Stored = dict[str, Any]
 type Release = tuple[int, int]
 """The major and the minor version."""
-type Kind = Literal["run_config", "provenance", "data_facts", "clip_manifest", "jobs"]
+type Kind = Literal[
+    "run_config", "provenance", "data_facts", "clip_manifest", "jobs", "mirroring", "weights"
+]
 
 PROVENANCE = "provenance.json"
 """In the run folder. Its version stamp covers the whole folder."""
@@ -27,6 +30,8 @@ CLEAN_AVERAGE = "clean_average"
 """In a run's provenance: whether its moving average leaves the initial weights out."""
 PLANAR = "planar_crops"
 """Key in a run's ``data.json``: whether a VAE's run crops videos before they become RGB."""
+TRAINING_SECONDS = "training_seconds"
+"""Key in the costs of an outcome."""
 WINDOWED_STAGES = ("extract_latents", "evaluate_generation", "evaluate_reconstruction")
 
 
@@ -113,11 +118,60 @@ def needs_by_name(jobs: Stored) -> Stored:
     }
 
 
+def without_options(jobs: Stored) -> Stored:
+    """The record of a Slurm job at first lacked the options with which to submit it again."""
+    return {name: {"sbatch": []} | one for name, one in jobs.items()}
+
+
+def mirrored_sides(record: Stored) -> Stored:
+    """Before 0.5.0, clips that say left or right were mirrored too, and no record was written."""
+    return {"captions": None, "spares_sides": bool(record)} | record
+
+
+def without_prefix(weights: Stored) -> Stored:
+    """The names of an ``Autoencoder``'s weights at first began with ``vae.``."""
+    return {name.removeprefix("vae."): tensor for name, tensor in weights.items()}
+
+
 STEPS: Mapping[Kind, Sequence[Callable[[Stored], Stored]]] = {
     "run_config": (equal_shares, first_windows),
     "provenance": (warned_collapses, averages_from_start),
     "data_facts": (rgb_crops,),
     "clip_manifest": (own_rates, still_camera),
-    "jobs": (needs_by_name,),
+    "jobs": (needs_by_name, without_options),
+    "mirroring": (mirrored_sides,),
+    "weights": (without_prefix,),
 }
 """The steps of each format, oldest first."""
+
+
+# --- Steps that need more than one mapping
+
+
+def with_deviations(latents: Stored, config: Stored, look_up: Callable[[], Stored]) -> Stored:
+    """In 0.3.0, a denoiser recorded neither its latents' measured deviations nor class sizes.
+
+    ``config`` is that of its run. ``look_up`` describes the latents that the run names, or raises a
+    ``ConfigError`` if they are gone.
+    """
+    if latents.get("data_std"):
+        return latents
+    if not config.get("channel_weighting"):
+        latents = latents | {"data_std": latents["std"]}
+    with suppress(ConfigError):
+        found = look_up()
+        if all(list(found[key]) == latents[key] for key in ("mean", "classes")):
+            return latents | {"data_std": found["std"], "class_clips": found["class_clips"]}
+    return latents
+
+
+def timed_alike(costs: Sequence[Mapping[str, float]]) -> list[dict[str, float]]:
+    """Before 0.9.0, outcomes had only the time of whole runs, which is never mixed with another.
+
+    The ``seconds`` of a study's outcomes are those of training if all of them have these.
+    """
+    alike = [dict(one) for one in costs]
+    if all(TRAINING_SECONDS in one for one in alike):
+        for one in alike:
+            one["seconds"] = one.pop(TRAINING_SECONDS)
+    return alike

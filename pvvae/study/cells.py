@@ -5,7 +5,8 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 
 from pvvae.evaluate.timing.rounds import in_words, is_crowded
-from pvvae.study.outcomes import TRAINING_SECONDS, Arm, Outcome, Point, arm_name
+from pvvae.stored.steps import timed_alike
+from pvvae.study.outcomes import Arm, Outcome, Point, arm_name
 from pvvae.study.spec.entries import Measure, ValueReference
 from pvvae.study.spec.study import Study
 from pvvae.study.wording import counted
@@ -154,9 +155,8 @@ def cells_of(study: Study, outcomes: Sequence[Outcome]) -> list[Condition]:
     """Group the outcomes by arm, in the study's order; seeds added later count as requested."""
     arms = study.arms
     known = [o for o in outcomes if not _is_foreign(arms, o)]
-    if all(TRAINING_SECONDS in outcome.costs for outcome in known if outcome.values):
-        # Outcomes of earlier releases have only the time of whole runs, which must not be mixed in.
-        known = [_timed_by_training(outcome) for outcome in known]
+    costs = iter(timed_alike([o.costs for o in known if o.values]))
+    known = [replace(o, costs=next(costs)) if o.values else o for o in known]
     seeds = tuple(sorted({*study.seeds, *(outcome.seed for outcome in known)}))
     return [
         Condition(
@@ -166,13 +166,6 @@ def cells_of(study: Study, outcomes: Sequence[Outcome]) -> list[Condition]:
         )
         for arm in arms
     ]
-
-
-def _timed_by_training(outcome: Outcome) -> Outcome:
-    costs = dict(outcome.costs)
-    if TRAINING_SECONDS in costs:
-        costs["seconds"] = costs.pop(TRAINING_SECONDS)
-    return replace(outcome, costs=costs)
 
 
 def standing(cells: Sequence[Condition]) -> str:

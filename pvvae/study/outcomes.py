@@ -60,7 +60,6 @@ def is_any_complete(folder: Path) -> bool:
 OUTCOMES = "outcomes"
 """The subfolder of a study that holds its outcome files."""
 
-TRAINING_SECONDS = "training_seconds"
 
 Arm = Mapping[str, str]
 """Factor name to the label of its value, in the study's order of factors."""

@@ -131,7 +131,7 @@ def test_other_order_and_other_pixels_are_announced(release):
     edit(run / "data.json", samples=2**20 + 1)
     index = Path("data/clips/train/index.json")
     index.write_text(index.read_text().replace('"store": "frames"', '"store": "file"'))
-    order, pixels = numeric_changes(run, read_config(run), plain, [str(index.parent)])
+    order, pixels = numeric_changes(run, plain, [str(index.parent)])
     assert "shuffled" in order and "brighter" in pixels
 
 

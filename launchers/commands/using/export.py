@@ -239,12 +239,12 @@ def _asks_for_generator(a: argparse.Namespace) -> bool:
 def _is_unfinished(out: Path, *, generates: bool) -> bool:
     """Whether ``out`` is an export that was killed or has lost a file, and so may be replaced."""
     from pvvae.pretrained.generator_files import lost_part
+    from pvvae.stored import former
 
     names = names_in(out)
     if UNFINISHED in names:
         return True
-    # Before 0.4.0 there was no mark, but a pipeline's index was written last.
-    return generates and (names == {"vae", "denoiser"} or lost_part(out) is not None)
+    return generates and (names == former.UNFINISHED_PIPELINE or lost_part(out) is not None)
 
 
 @contextmanager

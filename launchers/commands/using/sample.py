@@ -248,17 +248,17 @@ def _make_room(config: Config, *, overwrite: bool) -> Config:
     Raises:
         ConfigError: if the folder has samples that do not match, and ``overwrite`` is false.
     """
-    from pvvae.denoiser.samples import FORMERLY_UNSAFE, sample_stems
+    from pvvae.denoiser.samples import sample_stems
     from pvvae.run.folder import is_begun, read_config
     from pvvae.run.progress import say
-    from pvvae.stored.steps import upgraded
+    from pvvae.stored import former
     from stages import program
 
     work = Path(config.run)
     unrecorded = is_begun(work) and not recorded(work)
     shares = config.class_shares
     if is_begun(work):
-        shares = upgraded("run_config", read_config(work)).get("class_shares", shares)
+        shares = read_config(work).get("class_shares", shares)
     if not overwrite:
         config = replace(config, class_shares=shares)
         if unrecorded and config.vae is None:  # earlier releases wrote the default VAE out
@@ -273,7 +273,7 @@ def _make_room(config: Config, *, overwrite: bool) -> Config:
         return config
     if not (unrecorded or shares != config.class_shares or _other_samples(config)):
         return config
-    stems = {*sample_stems(work), *sample_stems(work, FORMERLY_UNSAFE)}
+    stems = {*sample_stems(work), *sample_stems(work, former.UNSAFE)}
     shown = [f"{stem}{ending}" for stem in stems for ending in ("", ".mp4", ".gif")]
     for path in (*(work.parent / name for name in (*shown, NAMES[1])), work):
         if path.is_dir():

@@ -17,7 +17,7 @@ from safetensors import SafetensorError, safe_open
 from safetensors.numpy import save_file
 
 from pvvae import formats
-from pvvae.config.reading import expected_form, read_object
+from pvvae.config.reading import expected_form
 from pvvae.data.latents.shards import LatentDataset
 from pvvae.data.mirroring import is_sided, names_a_side
 from pvvae.data.shards.index import ShardIndex
@@ -28,6 +28,7 @@ from pvvae.files import write_atomic, write_json
 from pvvae.run.fingerprints import path_in_run
 from pvvae.run.folder import is_run, read_config
 from pvvae.run.progress import say
+from pvvae.stored.steps import Stored, read, upgraded
 
 CAPTIONS_FILE = "captions.safetensors"
 
@@ -136,8 +137,7 @@ def _looked_up(latents: LatentDataset, index: ShardIndex) -> LatentCaptions:
 
 MIRRORING_FILE = "mirroring.json"
 """The file with the digest of the captions that decided which clips stayed unmirrored (those that
-say left or right), since captions may be edited later. Releases before 0.5.0 mirrored such clips
-too, and wrote no file."""
+say left or right), since captions may be edited later."""
 EXAMINED = 2000
 """The approximate number of clips that are sampled to report how many stay unmirrored."""
 REMEDY = "extract the latents again into a new run, which leaves those unmirrored"
@@ -156,18 +156,23 @@ def begin_mirroring(run: Path, index: ShardIndex) -> None:
 
 def may_contradict_captions(run: Path) -> bool:
     """Whether clips were mirrored without regard to the captions that they have now."""
-    if not (run / MIRRORING_FILE).is_file():
+    if not (record := _mirroring(run))["spares_sides"]:
         return _has_flips(run)
-    known = formats.check(read_object(run / MIRRORING_FILE), run / MIRRORING_FILE).get("captions")
+    known = record["captions"]
     index = clips_of(run / "train")
     return _has_flips(run) and index is not None and index.captions_digest not in ("", known)
 
 
 def say_mirrored_classes(run: Path, classes: Iterable[str]) -> None:
-    """Warn if an earlier release mirrored the clips of a class that names a side."""
+    """Warn if the clips of a class that names a side were mirrored."""
     sided = next(filter(names_a_side, classes), None)
-    if sided and _has_flips(run) and not (run / MIRRORING_FILE).is_file():
+    if sided and _has_flips(run) and not _mirroring(run)["spares_sides"]:
         say(f"{run}: the class {sided!r} says left or right, but clips are mirrored; {REMEDY}")
+
+
+def _mirroring(run: Path) -> Stored:
+    path = run / MIRRORING_FILE
+    return read("mirroring", path) if path.is_file() else upgraded("mirroring", {})
 
 
 def _has_flips(run: Path) -> bool:

@@ -21,7 +21,7 @@ from pvvae.files import write_json
 from pvvae.run.fingerprints import path_in_run
 from pvvae.run.folder import is_begun, is_run, read_config
 from pvvae.stored.runs import migrated_settings
-from pvvae.stored.steps import WINDOWED_STAGES, upgraded
+from pvvae.stored.steps import WINDOWED_STAGES
 
 # --- Latents of first windows only
 
@@ -33,7 +33,7 @@ def missed_clips(run: Path) -> tuple[int, int] | None:
     """The numbers of encoded and available clips of a pre-0.5 run; None if it missed none."""
     with suppress(ConfigError):
         stored = read_config(run) if is_begun(run) else {}
-        if stored.get("stage") == "extract_latents" and "windows" in migrated_settings(run, stored):
+        if stored.get("stage") == "extract_latents" and "windows" in migrated_settings(run):
             local = path_in_run(run, stored["train"])
             index = ShardIndex.open(local if local.exists() else stored["train"], cut=True)
             clips = count_clips(index, frames=stored["frames"], fps=stored.get("fps"))
@@ -81,7 +81,7 @@ def _limited_to_first(run: Path) -> bool:
 def _windows(run: Path, stage: str) -> str | None:
     with suppress(ConfigError):
         if is_begun(run) and (stored := read_config(run)).get("stage") == stage:
-            return str(upgraded("run_config", stored)["windows"])
+            return str(stored["windows"])
     return None
 
 

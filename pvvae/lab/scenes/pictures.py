@@ -17,6 +17,7 @@ from pvvae.data.video.decoding import opened
 from pvvae.data.video.images import COMMON_IMAGE_SUFFIXES, IMAGE_SUFFIXES, read_image
 from pvvae.data.video.video import Frames, iterate_video
 from pvvae.errors import ConfigError
+from pvvae.stored import former
 
 
 def _scikit_image(name: str, sha256: str) -> PackagedFile:
@@ -52,15 +53,15 @@ class Pictures:
     images: tuple[Frames, ...]
     digest: str
     """Digest of the pixels of all images."""
-    earlier: Callable[[], Iterable[Frames]] | None = field(default=None, compare=False, repr=False)
-    """Reads the same files as an earlier release did."""
+    read: Callable[..., Iterable[Frames]] | None = field(default=None, compare=False, repr=False)
+    """Reads the same files again, with the options ``exact_colours`` and ``composite``."""
 
     def matching(self, digest: object) -> Pictures:
-        """These pictures as an earlier release read them, if that gives a stored digest."""
-        if digest in (None, self.digest) or self.earlier is None:
+        """These pictures as they were formerly read, if that gives a stored digest."""
+        if digest in (None, self.digest) or self.read is None:
             return self
-        earlier = Pictures.of(self.earlier())
-        return earlier if earlier.digest == digest else self
+        other = Pictures.of(self.read(**former.PICTURES))
+        return other if other.digest == digest else self
 
     @classmethod
     def of(cls, images: Iterable[Frames]) -> Pictures:
@@ -98,24 +99,23 @@ def packaged_pictures() -> Pictures:
     Raises:
         ConfigError: if a package is missing; the message is the pip command.
     """
-    images = [read_image(photograph.path()) for photograph in PHOTOGRAPHS]
-    images += [next(iterate_video(video.path(), start=frame)) for video, frame in FRAMES]
-    return replace(Pictures.of(images), earlier=_packaged_with_fast_colours)
+    return replace(Pictures.of(_packaged()), read=_packaged)
 
 
-def _packaged_with_fast_colours() -> Iterable[Frames]:
-    """The pictures as the first release read them: by swscale's defaults, about a level darker."""
+def _packaged(*, exact_colours: bool = True, **_: bool) -> Iterable[Frames]:
     yield from (read_image(photograph.path()) for photograph in PHOTOGRAPHS)
     for video, number in FRAMES:
+        if exact_colours:
+            yield next(iterate_video(video.path(), start=number))
+            continue
         with opened(video.path(), None) as (container, stream):
             frame = next(islice(container.decode(stream), number, None))
             yield frame.reformat(format="rgb24", threads=1).to_ndarray()
 
 
-def _without_compositing(paths: Sequence[Path]) -> Iterable[Frames]:
-    """Read images as version 0.1.0 did, which dropped alpha and knew fewer suffixes."""
-    known = (path for path in paths if path.suffix.lower() in COMMON_IMAGE_SUFFIXES)
-    return (read_image(path, composite=False) for path in known)
+def _images(paths: Sequence[Path], *, composite: bool = True, **_: bool) -> Iterable[Frames]:
+    known = (path for path in paths if composite or path.suffix.lower() in COMMON_IMAGE_SUFFIXES)
+    return (read_image(path, composite=composite) for path in known)
 
 
 def pictures_in(folder: Path) -> Pictures:
@@ -127,5 +127,4 @@ def pictures_in(folder: Path) -> Pictures:
     paths = tree_of(folder, suffixes=IMAGE_SUFFIXES).paths
     if not paths:
         raise ConfigError(f"{folder}: no images in it; known: {' '.join(sorted(IMAGE_SUFFIXES))}")
-    pictures = Pictures.of(read_image(path) for path in paths)
-    return replace(pictures, earlier=partial(_without_compositing, paths))
+    return replace(Pictures.of(_images(paths)), read=partial(_images, paths))

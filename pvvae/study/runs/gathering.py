@@ -13,8 +13,8 @@ from pvvae.errors import ConfigError
 from pvvae.metrics.score_catalog import PLUGIN_PREFIX, plugin_labels
 from pvvae.run.data_seen import index_digest, value_at
 from pvvae.run.folder import device_hours, read_metrics, training_seconds
+from pvvae.stored.steps import TRAINING_SECONDS
 from pvvae.study.outcomes import (
-    TRAINING_SECONDS,
     Outcome,
     Point,
     is_complete,

@@ -56,7 +56,7 @@ def _differences(task: Task, folders: Mapping[str, str]) -> list[str]:
         if choice is None:
             return [f"its learning rate came from {task.sweep.file}, which is gone"]
         now = codec.apply_values(now, {RATE: choice.rate})
-    now = migrate(task.folder, stored, now) if MIGRATED in read_provenance(task.folder) else now
+    now = migrate(task.folder, now) if MIGRATED in read_provenance(task.folder) else now
     asked = {key: _asked(now[key], then.get(key), folders) for key in now}
     return codec.differences(restricted(then, asked), asked)  # see stored.hashes
 
@@ -81,7 +81,7 @@ def _asked(now: Any, then: Any, folders: Mapping[str, str]) -> Any:
 @cache
 def _config(folder: Path, _written: int) -> dict[str, Any]:
     """Read a run's config. Its modification time ``_written`` renews the cache when it changes."""
-    return read_config(folder)
+    return read_config(folder, as_written=True)
 
 
 A_RUN = re.compile(rf"(.*/)?{RUNS}/[^/]+/([^/]*-)?[0-9a-f]{{{DIGITS}}}(/.*)?$")
@@ -110,7 +110,7 @@ def _difference(run: Path, task: Task) -> str:
         return f"was made otherwise, in {run}"
     if edits := [one for one in changed_inputs(run) if one.input.holds == "code"]:
         return in_words(edits)  # other differences, such as the steps, may follow from these
-    then = {k: v for k, v in bound(read_config(run)).items() if k != "seed"}
+    then = {k: v for k, v in bound(read_config(run, as_written=True)).items() if k != "seed"}
     now = {k: v for k, v in bound(task.plain).items() if k != "seed"}
     if task.sweep is not None and "optimizer" in then:
         now = codec.apply_values(now, {RATE: then["optimizer"].get("lr")})

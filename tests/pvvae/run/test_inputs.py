@@ -9,9 +9,10 @@ import pytest
 
 from arch import ranges, registry
 from pvvae.run import declarations
-from pvvae.run.declarations import declared_inputs, guessed_input, guessed_interface, interface_of
+from pvvae.run.declarations import declared_inputs, interface_of
 from pvvae.run.interface import DECLARED, Input, Interface
 from pvvae.run.run import Run, RunConfig
+from pvvae.stored.interfaces import undeclared_input, undeclared_interface
 from stages import program
 
 NOT_INPUTS = {"prompts", "negative_prompt", "classes", "scenes.kinds"}
@@ -52,11 +53,11 @@ def test_every_key_that_holds_text_is_declared_an_input_or_known_not_to_be_one(s
 @pytest.mark.parametrize("stage", program.names())
 def test_a_run_of_an_earlier_release_is_read_as_its_stage_now_declares(stage):
     program.config_class(stage)
-    declared, guessed = DECLARED[stage], guessed_interface({"stage": stage})
+    declared, guessed = DECLARED[stage], Interface(**undeclared_interface({"stage": stage}))
     assert (guessed.output, guessed.trains) == (declared.output, declared.trains)
     assert guessed.hardware == declared.hardware
     for key, one in declared.inputs.items():
-        guess = guessed_input(re.sub(r"\.more\.", ".more[0].", key), stage)
+        guess = Input(**undeclared_input(re.sub(r"\.more\.", ".more[0].", key), stage))
         assert guess.use == one.use, key
         if one.use != "unrecorded" and stage != "evaluate_overfit":
             assert guess.holds == one.holds, key

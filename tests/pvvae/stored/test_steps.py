@@ -5,10 +5,11 @@ import pytest
 from pvvae import formats
 from pvvae.errors import ConfigError
 from pvvae.packages import HOME
+from pvvae.run.folder import read_config
 from pvvae.stored import steps
 from pvvae.stored.hashes import OURS
 
-JOB = {"job": "7", "needs": [], "when": "afterany"}
+JOB = {"job": "7", "needs": [], "when": "afterany", "sbatch": ["job.sh"]}
 FIXTURES = {
     steps.equal_shares: ({"stage": "generate"}, {"stage": "generate", "class_shares": "equal"}),
     steps.first_windows: (
@@ -30,6 +31,9 @@ FIXTURES = {
             "latte": {"job": "8", "after": ["7", "3"], "needs": ["vae"], "when": "afterok"},
         },
     ),
+    steps.without_options: ({"vae": {"job": "7"}}, {"vae": {"job": "7", "sbatch": []}}),
+    steps.mirrored_sides: ({}, {"captions": None, "spares_sides": False}),
+    steps.without_prefix: ({"vae.pad": 1, "mean": 2}, {"pad": 1, "mean": 2}),
 }
 TODAY = [
     ("run_config", {"stage": "generate", "class_shares": "data"}),
@@ -66,6 +70,28 @@ def test_a_newer_or_damaged_file_is_refused(data, said, tmp_path):
 def test_the_release_that_wrote_a_file(text, release, tmp_path):
     (path := tmp_path / "provenance.json").write_text(text)
     assert steps.release_of(path) == release
+
+
+def test_a_run_config_is_read_in_todays_form(tmp_path):
+    (tmp_path / "config.yaml").write_text("stage: generate\n")
+    assert read_config(tmp_path) == {"stage": "generate", "class_shares": "equal"}
+    assert read_config(tmp_path, as_written=True) == {"stage": "generate"}
+
+
+def test_deviations_come_from_the_latents_if_these_are_still_the_same():
+    old = {"mean": [0.0], "std": [2.0], "classes": ["a"]}
+    same, weighted = old | {"std": [3.0], "class_clips": [5]}, {"channel_weighting": 1}
+    other, new = same | {"mean": [1.0]}, old | {"data_std": [3.0], "class_clips": [5]}
+    assert steps.with_deviations(old, weighted, lambda: same) == new
+    assert steps.with_deviations(old, weighted, lambda: other) == old
+    assert steps.with_deviations(old, {}, lambda: other) == old | {"data_std": [2.0]}
+    assert steps.with_deviations(new, {}, lambda: other) == new
+
+
+def test_times_of_training_are_used_only_if_all_outcomes_have_them():
+    old, new = {"seconds": 9.0}, {"seconds": 8.0, "training_seconds": 5.0}
+    assert [one["seconds"] for one in steps.timed_alike([old, new])] == [9.0, 8.0]
+    assert steps.timed_alike([new]) == [{"seconds": 5.0}]
 
 
 def test_no_other_code_asks_which_release_wrote_a_file():
