@@ -57,6 +57,8 @@ CLOCK = re.compile(r"(?:(\d+):)?(\d+):(\d+(?:\.\d+)?)")
 """A time such as 0:00:08.600 or 1:05."""
 THOUSANDS = re.compile(r"[1-9]\d{0,2}[.,]\d{3}")
 """A number whose separator may group thousands."""
+NO_VALUE = re.compile(r"#?n[./]?[av]\.?|<na>|na[nt]|none|null|nil|[-\u2013\u2014]+", re.IGNORECASE)
+"""What people, spreadsheets and data frames write where they have no number."""
 
 
 class RowFormError(ConfigError):
@@ -86,14 +88,18 @@ class Row:
             return ""
         return str(value).strip().strip("\u200b")
 
+    def _filled(self, column: str | None) -> str:
+        """A cell that should hold numbers; empty if it says that it has none, as ``n/a`` does."""
+        return "" if NO_VALUE.fullmatch(text := self.text(column)) else text
+
     def seconds(self, column: str | None) -> float | None:
         """Parse a cell, in seconds or as H:MM:SS, into seconds; None if it is empty."""
-        text = self.text(column)
+        text = self._filled(column)
         return self._seconds(column, text) if text else None
 
     def frame(self, column: str | None) -> int | None:
         """Parse a cell as a frame number; None if it is empty."""
-        if not (text := self.text(column)):
+        if not (text := self._filled(column)):
             return None
         whole = re.fullmatch(r"\+?(\d{1,12})(?:[.,]0+)?", text)
         if whole is None or THOUSANDS.fullmatch(text):
@@ -102,7 +108,7 @@ class Row:
 
     def pairs(self, column: str | None) -> list[tuple[float, float]]:
         """One pair of times or a list of pairs: ``[1, 2]``, ``[[1, 2], [3, 4]]`` or ``1-2``."""
-        text = self.text(column)
+        text = self._filled(column)
         found = []
         for pair in filter(None, re.findall(r"[\[(]([^\[\]()]*)[\])]", text) or [text]):
             times = re.findall(r"""['"]([^'"]*)['"]""", pair)

@@ -1,6 +1,7 @@
 """Tables of files with optional start and end times: Kinetics, WebVid, OpenVid, Panda-70M."""
 
 import os
+import re
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import asdict, dataclass, replace
 from pathlib import Path
@@ -10,8 +11,9 @@ from pvvae.data.file_names import printable
 from pvvae.data.prepare.layouts.file_lookup import AmbiguousNameError, FileLookup
 from pvvae.data.prepare.sources import Fault, FoundSources, Source
 from pvvae.data.shards.sides import TEST, names_test
+from pvvae.data.tables.delimited import NAMES_FILE
 from pvvae.data.tables.reader import TableReader
-from pvvae.data.tables.row import Row, side_in
+from pvvae.data.tables.row import NO_VALUE, Row, side_in
 from pvvae.data.tables.text import (
     COLUMN_NAMES,
     LONGEST,
@@ -45,6 +47,10 @@ SETS = ("set", "mode", "phase", "stage", "fold", "usage", "data_split", "split_n
 """Columns that are the split only if each of their cells names one."""
 LISTS, PROMPTS = ("videos.txt", "images.txt"), ("prompts.txt", "prompt.txt", "captions.txt")
 """Lists of files, and lists beside them that have the caption of each on the same line."""
+SUMMARY = re.compile(
+    r"(grand |sub-?)?(totals?|sum|average|mean|count)\b(?![./\\_-]\w).{0,40}", re.IGNORECASE
+)
+"""The first cell of a row with which a spreadsheet closes a table."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -149,6 +155,10 @@ def table_sources(
         names, rows = [*names, prompts.name], _with_prompts(rows, prompts, table)
         chosen = {"caption": prompts.name, **(chosen or {})}
     columns = choose_columns(path, names, chosen or {})
+    places = lookup or FileLookup(files or path.parent, ())
+    places.expect(row.text(columns.file) for row in tracked(rows, "collecting file names"))
+    while len(rows) > 1 and _is_summary(rows[-1], columns, places):
+        table.note(f"row {rows.pop().number} sums the table up, and is left out")
     if "video" not in (chosen or {}):
         columns = replace(columns, video=_film_column(names, rows, columns))
     if columns.split is None and "split" not in (chosen or {}):
@@ -160,8 +170,6 @@ def table_sources(
     rows = _merged(rows, columns, texts)
     others = (name for name in names if name not in texts)
     table.note(describe(others, asdict(columns) | {"caption": ",".join(texts)}))
-    places = lookup or FileLookup(files or path.parent, ())
-    places.expect(row.text(columns.file) for row in tracked(rows, "collecting file names"))
     sources: dict[str, Source] = {}
     held_out, twice, relabelled = set(), 0, []
     for row in tracked(rows, "finding files"):
@@ -196,6 +204,19 @@ def table_sources(
         *(Fault(str(path), line) for line in unknown),
     )
     return FoundSources(tuple(sources.values()), tuple(notes), frozenset(held_out), faults=faults)
+
+
+def _is_summary(row: Row, columns: Columns, files: FileLookup) -> bool:
+    """Whether a row begins with a word such as ``Total``, and names no file."""
+    first, name = next(filter(None, map(row.text, row.cells)), ""), row.text(columns.file)
+    if not SUMMARY.fullmatch(first) or NAMES_FILE.search(name):
+        return False
+    # Beside a class or a caption such as "mean dog", an ID is that of a file, even a missing one.
+    is_no_id = name in ("", first) or re.fullmatch(r"(grand )?total:?", first, re.IGNORECASE)
+    try:
+        return bool(is_no_id) and not (name and files.find(name))
+    except AmbiguousNameError:
+        return False
 
 
 def _film_column(names: Sequence[str], rows: Sequence[Row], columns: Columns) -> str | None:
@@ -262,7 +283,20 @@ def _doubts(rows: Sequence[Row], columns: Columns) -> Iterator[str]:
     def is_respelled(label: str) -> bool:
         return spellings.setdefault(label.casefold(), label) != label
 
+    def is_no_value(text: str) -> bool:
+        return bool(NO_VALUE.fullmatch(text))
+
+    limits = {
+        "begins where its file does": (columns.start, columns.start_frame),
+        "ends where its file does": (columns.end, columns.end_frame),
+        "is not cut by it": (columns.times,),
+    }
     for column, applies, outcome in (
+        *(
+            (column, is_no_value, f"counts as empty, so the clip {meaning}")
+            for meaning, names in limits.items()
+            for column in names
+        ),
         (columns.file, lambda text: not text, "names no file, so the row is left out"),
         (columns.label, is_respelled, "differs from another class only in case, and stays apart"),
     ):

@@ -105,7 +105,7 @@ def test_a_list_of_paths_and_labels(gap, tmp_path):
 @pytest.mark.parametrize(
     ("cell", "message"),
     [
-        ("n/a", "row 3, column start: 'n/a' is not a time"),
+        ("soon", "row 3, column start: 'soon' is not a time"),
         ('"1,250"', "row 3, column start: '1,250' is ambiguous"),
         ("1,25", "row 3 has 6 cells"),
         ('"1.25', "row 3 opens a quote"),
@@ -114,6 +114,31 @@ def test_a_list_of_paths_and_labels(gap, tmp_path):
 def test_a_bad_cell_is_named(cell, message, tmp_path):
     with pytest.raises(ConfigError, match=message):
         read(tmp_path, CLEAN.replace("1.25", cell))
+
+
+@pytest.mark.parametrize("cell", ["n/a", "#N/A", "NA", "NaN", "null", "-"])
+def test_a_time_that_is_not_available_is_empty_and_its_row_is_named(cell, tmp_path):
+    found = read(tmp_path, CLEAN.replace("1.25", cell).replace("1.5", cell))
+    assert [source.seconds for source in found.sources] == [(0.5, None), (0.0, 2.5)]
+    assert f"row 3, column start: '{cell}' counts as empty" in "".join(found.notes)
+
+
+@pytest.mark.parametrize(
+    "closing",
+    ["Total,,1.75,4,", "TOTAL: 2 videos", "Sum,2 classes\nAverage,,0.9,2", ",Grand total,,4"],
+)
+def test_a_closing_total_is_no_source_and_hides_no_split(closing, tmp_path):
+    found = read(tmp_path, f"{CLEAN.replace('split', 'set')}{closing}\n")
+    assert [source.path.name for source in found.sources] == ["a.mp4", "b c.mp4"]
+    assert found.held_out == {"b c.mp4 from 1.25 s"}
+    assert "t.csv: row 4 sums the table up, and is left out" in found.notes
+
+
+@pytest.mark.parametrize(
+    "text", ["path,label\na,x\ntotal,x\n", "path\na\nsum 2.mp4\n", "label,id\nx,a\nmean dog,7\n"]
+)
+def test_a_last_row_that_may_name_a_file_stays(text, tmp_path):
+    assert len(read(tmp_path, text, files=["a.mp4", "total.mp4"]).sources) == 2
 
 
 @pytest.mark.parametrize("prefix", ["", "/old/disk/", "D:\\data\\"])

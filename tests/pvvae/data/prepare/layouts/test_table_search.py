@@ -33,7 +33,7 @@ def stopping(found):
         ("mine.jsonl", '{"path": "100.mp4", "text": "a"}\n3', ":2: must be an object"),
         ("mine.csv", 'path,text\n100.mp4,"a\n101.mp4,b\n', ": row 2 opens a quote"),
         ("mine.tsv", "path\tsplit\n100.mp4\ttrain\n101.mp4\ttest\t1", ": row 3 has 3 cells"),
-        ("mine.csv", "path,start,label\n100.mp4,0,a\n101.mp4,n/a,b", ": row 3, column start"),
+        ("mine.csv", "path,start,label\n100.mp4,0,a\n101.mp4,soon,b", ": row 3, column start"),
         ("results_2M_train.csv", "videoid,name,split\n100,a,train\n101,b\0", ":3: it is not text"),
         ("val.txt", "100.mp4,a\n101.mp4,b,c", ":2: a list has"),
         ("part-0.parquet", "PAR1", ": damaged"),
@@ -101,7 +101,7 @@ def test_other_empty_files_get_a_warning(name, content, tmp_path):
 @pytest.mark.parametrize(
     ("name", "content"),
     [
-        ("val.csv", f"{KINETICS}a,100,0,1\na,101,n/a,1"),
+        ("val.csv", f"{KINETICS}a,100,0,1\na,101,soon,1"),
         ("testlist01.txt", "100.mp4\n\0"),
         ("LOC_val_solution.csv", "ImageId,PredictionString\n1,"),
     ],
