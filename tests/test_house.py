@@ -62,7 +62,7 @@ def test_nothing_is_there_for_tests_alone() -> None:
 
 
 NAME_STAGES = {
-    "pvvae/run/declarations.py": "runs of earlier releases",
+    "pvvae/stored/interfaces.py": "runs of earlier releases",
     "pvvae/stored/runs.py": "runs of earlier releases",
     "pvvae/stored/steps.py": "runs of earlier releases",
     "pvvae/data/latents/clip_timing.py": "runs of earlier releases",
