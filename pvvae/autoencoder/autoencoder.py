@@ -284,19 +284,19 @@ class Autoencoder(nn.Module):
         bottleneck = bottleneck_of(self.backbone)
         return bottleneck.codebook_size if bottleneck else 0
 
-    def tokens(self, z: Tensor) -> Tensor:
+    def tokens(self, z: Tensor, *, strict: bool = True) -> Tensor:
         """The int64 ids (B, n, t, h, w) of the n codes nearest to each cell of (B, c, t, h, w).
 
         Raises:
-            ValueError: if the latents are continuous, or have another shape.
+            ValueError: if the latents are continuous, or have another shape. With ``strict``, also
+                if they seem to be normalised, since their ids would be wrong.
         """
         self._check_latents(z)
         quantizer, z = self._quantizer(), z.to(self.dtype)
-        if not torch.compiler.is_compiling() and self._seems_normalized(z.detach()):
-            warnings.warn(
-                "tokens: these latents are far from the codes, as normalised ones are, whose ids "
-                "are wrong; encode or read the latents with normalized=False",
-                stacklevel=2,
+        if strict and not torch.compiler.is_compiling() and self._seems_normalized(z.detach()):
+            raise ValueError(
+                "tokens: these latents are far from the codes, as normalised ones are; encode or "
+                "read them with normalized=False, or pass strict=False for the nearest codes"
             )
         return quantizer.tokens(z)
 

@@ -1,6 +1,5 @@
 """A trained model in other people's code: token ids and impossible sizes."""
 
-import warnings
 from dataclasses import replace
 
 import numpy as np
@@ -15,15 +14,16 @@ from tests.arch.small_vit import small
 from tests.support.tiny import tiny_vae
 
 
-def test_only_the_tokens_of_normalised_latents_get_a_warning():
+def test_the_wrong_tokens_of_normalised_latents_are_given_only_on_request():
     config = replace(small(), latent_channels=4, bottleneck=FSQConfig())
     network = tiny_vae(config)
     vae = Autoencoder(network, describe(network, config, mean=[0.1] * 4, std=[0.3] * 4))
     frames = ball_clips(1)[0]
-    with pytest.warns(UserWarning, match="normalized=False"):
-        vae.tokens(vae.encode_video(frames).latents)
-    with warnings.catch_warnings(action="error"):
-        vae.tokens(vae.encode_video(frames, normalized=False).latents)
+    normalised = vae.encode_video(frames).latents
+    with pytest.raises(ValueError, match="normalized=False"):
+        vae.tokens(normalised)
+    right = vae.tokens(vae.encode_video(frames, normalized=False).latents)
+    assert not vae.tokens(normalised, strict=False).equal(right)
 
 
 def test_impossible_sizes_are_refused():
