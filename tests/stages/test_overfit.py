@@ -1,6 +1,7 @@
 """The shipped overfitting test passes on the packaged videos, and fails on planted faults."""
 
 import json
+import re
 import shutil
 from contextlib import chdir
 from dataclasses import replace
@@ -19,6 +20,7 @@ from pvvae.denoiser import generator
 from pvvae.errors import ConfigError
 from pvvae.metrics.closing_line import closing_line
 from pvvae.model import LatentMask, PredictiveVAE
+from pvvae.run import progress
 from pvvae.run.folder import read_metrics
 from pvvae.vae.held_out_scores import motion_line
 from pvvae.vae.plugins.masking import FutureConfig
@@ -44,14 +46,25 @@ def run(command, *words):
 
 
 @pytest.fixture(scope="module")
-def passed(tmp_path_factory, group):
-    with chdir(folder := tmp_path_factory.mktemp("overfit")):
+def said():
+    return []
+
+
+@pytest.fixture(scope="module")
+def passed(tmp_path_factory, group, said):
+    with chdir(folder := tmp_path_factory.mktemp("overfit")), pytest.MonkeyPatch.context() as patch:
+        patch.setenv(progress.LOG, "steps.log")  # as in a pipeline, the steps are not printed
+        patch.setattr(progress, "say_here", said.append)
         for command in commands():
             if isinstance(command, StageCommand):
                 run(command)
             else:
                 assert cli.main(command.words) == 0
     return folder
+
+
+def test_no_stage_warns(passed, said):
+    assert [line for line in said if not re.search(r": (using the|decoding with) ", line)] == []
 
 
 @pytest.fixture
