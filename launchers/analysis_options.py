@@ -7,7 +7,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from arch.ranges import Count, Length, Number, Seed
-from launchers.arguments import folder_here, number, rows_and_columns
+from launchers.arguments import add_number, add_page_folder, folder_here, rows_and_columns
 from launchers.outputs import add_overwrite, claim_folder
 from launchers.shipped_configs import config_named
 from pvvae.errors import ConfigError
@@ -43,29 +43,15 @@ def add_clips(parser: Parser, *, out: str, num: int = 1000, shown: bool = True) 
         metavar="CLIPS",
         help="folder of shards, of videos or of frames, or a list of them",
     )
-    parser.add_argument(
-        "--num",
-        type=number(Count),
-        default=num,
-        metavar="N",
-        help=f"number of clips; default: {num}",
-    )
-    parser.add_argument(
-        "--frames",
-        type=number(Length),
-        default=17,
-        metavar="N",
-        help="length of a clip; default: 17",
-    )
+    add_number(parser, "--num", Count, num, "number of clips")
+    add_number(parser, "--frames", Length, 17, "length of a clip")
     parser.add_argument(
         "--size",
         default="256x256",
         metavar="HxW",
         help="height and width of the clips in pixels; default: 256x256",
     )
-    parser.add_argument(
-        "--seed", type=number(Seed), default=0, metavar="N", help="sampling seed; default: 0"
-    )
+    add_number(parser, "--seed", Seed, 0, "sampling seed")
     parser.add_argument(
         "--pictures",
         type=Path,
@@ -84,22 +70,10 @@ def add_clips(parser: Parser, *, out: str, num: int = 1000, shown: bool = True) 
             metavar="FILE",
             help="weights of torchvision's RAFT; implies --flow raft; default: those in the cache",
         )
-        parser.add_argument(
-            "--shown",
-            type=number(Number),
-            default=6,
-            metavar="N",
-            help="clips on the page; default: 6",
-        )
+        add_number(parser, "--shown", Number, 6, "clips on the page")
     else:
         parser.set_defaults(raft=None)
-    parser.add_argument(
-        "--out",
-        type=Path,
-        default=Path(out),
-        metavar="OUT",
-        help=f"folder for the page; default: {out}",
-    )
+    add_page_folder(parser, out)
     add_overwrite(parser)
 
 

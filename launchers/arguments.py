@@ -120,14 +120,39 @@ def number(kind: Any) -> Callable[[str], Any]:
     return read
 
 
+def add_number(
+    parser: argparse._ActionsContainer,
+    name: str,
+    kind: Any,
+    default: float,
+    help: str,
+    *,
+    metavar: str = "N",
+    note: str = "",
+) -> None:
+    """Add an option for a :func:`number`, whose help ends with its default and a note on that."""
+    shown = str(default).removesuffix(".0") + (note and f", {note}")
+    parser.add_argument(
+        name, type=number(kind), default=default, metavar=metavar, help=f"{help}; default: {shown}"
+    )
+
+
 def add_blocks(parser: argparse.ArgumentParser, *, default: int, what: str) -> None:
     """Add the option ``--blocks``, the number of times a benchmark measures each ``what``."""
+    add_number(parser, "--blocks", ranges.Several, default, f"how often each {what} is timed")
+
+
+def add_page_folder(parser: argparse.ArgumentParser, default: str, *, metavar: str = "OUT") -> None:
+    """Add the option ``--out`` of a command that writes a page."""
+    help = f"folder for the page; default: {default}"
+    parser.add_argument("--out", type=Path, default=Path(default), metavar=metavar, help=help)
+
+
+def add_runs(parser: argparse.ArgumentParser) -> None:
+    """Add the folder of runs that a command looks at."""
+    help = "folder of runs; default: runs"
     parser.add_argument(
-        "--blocks",
-        type=number(ranges.Several),
-        default=default,
-        metavar="N",
-        help=f"how often each {what} is timed; default: {default}",
+        "runs", type=Path, nargs="?", default=Path("runs"), metavar="RUNS", help=help
     )
 
 

@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from typing import Any
 
 from arch.ranges import Count
-from launchers.arguments import clip_of, number
+from launchers.arguments import add_number, clip_of
 from launchers.bench.models import builder, declare_models
 
 HELP = "parameters and FLOPs of VAEs by resolution (nothing is run)"
@@ -23,9 +23,7 @@ pixels. A ratio a/b here is FLOPs of b over FLOPs of a.
 def declare(parser: argparse.ArgumentParser) -> None:
     """The options of this bench."""
     declare_models(parser)
-    parser.add_argument(
-        "--batch", type=number(Count), default=1, metavar="N", help="clips at a time; default: 1"
-    )
+    add_number(parser, "--batch", Count, 1, "clips at a time")
 
 
 def run(arguments: argparse.Namespace) -> dict[str, Any]:

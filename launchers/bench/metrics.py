@@ -9,7 +9,8 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from arch.ranges import Count, Several
-from launchers.arguments import clip_of, number
+from launchers.arguments import add_number, clip_of
+from launchers.bench.models import declare_clip
 from launchers.memory_budget import peak_resident
 from launchers.shipped_configs import config_named
 from pvvae.errors import ConfigError
@@ -102,25 +103,10 @@ MIB = 2**20
 
 def declare(parser: argparse.ArgumentParser) -> None:
     """The options of this bench."""
-    parser.add_argument(
-        "--clips",
-        type=number(Several),
-        default=CLIPS,
-        metavar="N",
-        help=f"clips of each kind; default: {CLIPS}",
-    )
-    parser.add_argument(
-        "--clip",
-        default="17x256x256",
-        metavar="TxHxW",
-        help="frames, height and width of the clips; default: 17x256x256, the paper's",
-    )
-    parser.add_argument(
-        "--statistics",
-        type=number(Several),
-        default=STATISTICS,
-        metavar="N",
-        help=f"clips per set for the memory measurement; default: {STATISTICS}",
+    add_number(parser, "--clips", Several, CLIPS, "clips of each kind")
+    declare_clip(parser)
+    add_number(
+        parser, "--statistics", Several, STATISTICS, "clips per set for the memory measurement"
     )
     parser.add_argument(
         "--artefacts",
@@ -128,13 +114,7 @@ def declare(parser: argparse.ArgumentParser) -> None:
         metavar="WORD",
         help="a config of stage evaluate_reconstruction, then its KEY=VALUE overrides",
     )
-    parser.add_argument(
-        "--rounds",
-        type=number(Count),
-        default=3,
-        metavar="N",
-        help="number of timed rounds for --artefacts; default: 3",
-    )
+    add_number(parser, "--rounds", Count, 3, "number of timed rounds for --artefacts")
 
 
 def run(arguments: argparse.Namespace) -> dict[str, Any]:

@@ -24,12 +24,15 @@ def declare_models(parser: argparse.ArgumentParser) -> None:
         help="cnn, vit, tiny/cnn ... (folders of configs with a backbone.yaml), a run, a peer's "
         "name or config, or the folder of a diffusers VAE; default: cnn wan2.2",
     )
-    parser.add_argument(
-        "--clip",
-        default="17x256x256",
-        metavar="TxHxW",
-        help="frames, height and width of the clips; default: 17x256x256, the paper's",
-    )
+    declare_clip(parser)
+
+
+def declare_clip(
+    parser: argparse.ArgumentParser, default: str = "17x256x256", note: str = "the paper's"
+) -> None:
+    """Add the option ``--clip``, with a note on its default."""
+    help = f"frames, height and width of the clips; default: {default}, {note}"
+    parser.add_argument("--clip", default=default, metavar="TxHxW", help=help)
 
 
 def builder(name: str, shape: tuple[int, ...]) -> Callable[[], Backbone]:

@@ -8,8 +8,8 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
 
 from arch.ranges import Count, Number
-from launchers.arguments import clip_of, number
-from launchers.bench.models import builder
+from launchers.arguments import add_number, clip_of
+from launchers.bench.models import builder, declare_clip
 
 if TYPE_CHECKING:
     from torch import Tensor
@@ -37,26 +37,9 @@ class Lever:
 
 def declare(parser: argparse.ArgumentParser) -> None:
     """The options of this bench."""
-    parser.add_argument(
-        "--clip",
-        default="17x64x64",
-        metavar="TxHxW",
-        help="frames, height and width of the clips; default: 17x64x64, which takes seconds",
-    )
-    parser.add_argument(
-        "--warmup",
-        type=number(Number),
-        default=1,
-        metavar="N",
-        help="warm-up rounds; default: 1",
-    )
-    parser.add_argument(
-        "--rounds",
-        type=number(Count),
-        default=9,
-        metavar="N",
-        help="rounds that are timed; default: 9",
-    )
+    declare_clip(parser, "17x64x64", "which takes seconds")
+    add_number(parser, "--warmup", Number, 1, "warm-up rounds")
+    add_number(parser, "--rounds", Count, 9, "rounds that are timed")
 
 
 def run(arguments: argparse.Namespace) -> dict[str, Any]:

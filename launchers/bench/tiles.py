@@ -18,7 +18,7 @@ from tempfile import TemporaryDirectory
 from typing import TYPE_CHECKING, Any
 
 from arch.ranges import Count, Length, Number, Pixels
-from launchers.arguments import clip_of, existing_file, number
+from launchers.arguments import add_number, clip_of, existing_file, number
 from launchers.bench.models import builder, declare_models
 from launchers.memory_budget import memory_size
 from pvvae.errors import ConfigError, said_of
@@ -401,13 +401,7 @@ def declare(parser: argparse.ArgumentParser) -> None:
         metavar="IN.mp4",
         help="video whose first clip is reconstructed",
     )
-    parser.add_argument(
-        "--tile",
-        type=number(Pixels),
-        default=256,
-        metavar="PIXELS",
-        help="tile size in pixels; default: 256",
-    )
+    add_number(parser, "--tile", Pixels, 256, "tile size in pixels", metavar="PIXELS")
     parser.add_argument(
         "--overlaps",
         type=number(Number),
@@ -416,13 +410,7 @@ def declare(parser: argparse.ArgumentParser) -> None:
         metavar="PIXELS",
         help="tile overlap in pixels, one or more widths; default: 0 32 64",
     )
-    parser.add_argument(
-        "--frames",
-        type=number(Length),
-        default=17,
-        metavar="N",
-        help="length of the clip; default: 17",
-    )
+    add_number(parser, "--frames", Length, 17, "length of the clip")
     parser.add_argument(
         "--sizes",
         type=number(Pixels),
@@ -457,13 +445,7 @@ def declare(parser: argparse.ArgumentParser) -> None:
         "--unlimited", action="store_true", help="for memory: also run without the budget"
     )
     declare_models(parser)
-    parser.add_argument(
-        "--rounds",
-        type=number(Count),
-        default=3,
-        metavar="N",
-        help="for speed and windows: rounds that are timed; default: 3",
-    )
+    add_number(parser, "--rounds", Count, 3, "for speed and windows: rounds that are timed")
 
 
 def run(arguments: argparse.Namespace) -> dict[str, Any]:

@@ -9,7 +9,7 @@ from typing import Any
 from tabulate import tabulate
 
 from arch.ranges import Count, Number
-from launchers.arguments import clip_of, number
+from launchers.arguments import add_number, clip_of
 from launchers.bench.models import builder, declare_models
 
 HELP = "compare the speed and memory of VAEs"
@@ -28,27 +28,9 @@ GIB = 2**30
 def declare(parser: argparse.ArgumentParser) -> None:
     """The options of this bench."""
     declare_models(parser)
-    parser.add_argument(
-        "--batch",
-        type=number(Count),
-        default=4,
-        metavar="N",
-        help="clips at a time; default: 4, the paper's",
-    )
-    parser.add_argument(
-        "--warmup",
-        type=number(Number),
-        default=50,
-        metavar="N",
-        help="warm-up rounds; default: 50, the paper's",
-    )
-    parser.add_argument(
-        "--rounds",
-        type=number(Count),
-        default=100,
-        metavar="N",
-        help="rounds that are timed; default: 100, the paper's",
-    )
+    add_number(parser, "--batch", Count, 4, "clips at a time", note="the paper's")
+    add_number(parser, "--warmup", Number, 50, "warm-up rounds", note="the paper's")
+    add_number(parser, "--rounds", Count, 100, "rounds that are timed", note="the paper's")
     parser.add_argument("--bf16", action="store_true", help="compute in bfloat16, as on GPUs")
     parser.add_argument(
         "--train",

@@ -7,7 +7,7 @@ from pathlib import Path
 from typing import Any
 
 from arch.ranges import Count
-from launchers.arguments import add_blocks, number
+from launchers.arguments import add_blocks, add_number
 from launchers.bench.ratio import Ratio, in_turn
 
 HELP = "the data loader beside bare decoding; indexes of ten million samples"
@@ -35,13 +35,7 @@ SHARDS = 200_000
 
 def declare(parser: argparse.ArgumentParser) -> None:
     """The options of this bench."""
-    parser.add_argument(
-        "--workers",
-        type=number(Count),
-        default=2,
-        metavar="N",
-        help="processes that read clips; default: 2",
-    )
+    add_number(parser, "--workers", Count, 2, "processes that read clips")
     parser.add_argument(
         "--video",
         type=Path,
@@ -50,20 +44,8 @@ def declare(parser: argparse.ArgumentParser) -> None:
     )
     parser.add_argument("--only-clips", action="store_true", help="measure only that comparison")
     add_blocks(parser, default=BLOCKS, what="way of reading")
-    parser.add_argument(
-        "--samples",
-        type=number(Count),
-        default=SAMPLES,
-        metavar="N",
-        help=f"samples in the large index; default: {SAMPLES}",
-    )
-    parser.add_argument(
-        "--latent-shards",
-        type=number(Count),
-        default=SHARDS,
-        metavar="N",
-        help=f"files in the large index of latents; default: {SHARDS}",
-    )
+    add_number(parser, "--samples", Count, SAMPLES, "samples in the large index")
+    add_number(parser, "--latent-shards", Count, SHARDS, "files in the large index of latents")
 
 
 def run(arguments: argparse.Namespace) -> dict[str, Any]:

@@ -7,7 +7,7 @@ from collections.abc import Callable, Mapping
 from typing import TYPE_CHECKING, Any
 
 from arch.ranges import Count
-from launchers.arguments import clip_of, number
+from launchers.arguments import add_number, clip_of
 
 if TYPE_CHECKING:
     from pvvae.lab.scenes import Scene
@@ -33,13 +33,7 @@ def declare(parser: argparse.ArgumentParser) -> None:
         metavar="TxHxW",
         help="frames, height and width of the scenes; default: 17x64x64",
     )
-    parser.add_argument(
-        "--scenes",
-        type=number(Count),
-        default=25,
-        metavar="N",
-        help="number of scenes; default: 25",
-    )
+    add_number(parser, "--scenes", Count, 25, "number of scenes")
 
 
 def run(arguments: argparse.Namespace) -> dict[str, Any]:

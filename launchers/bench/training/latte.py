@@ -6,7 +6,7 @@ from collections.abc import Callable, Mapping
 from typing import TYPE_CHECKING, Any
 
 from arch.ranges import Channels, Count, Depth, Number, Pixels
-from launchers.arguments import number
+from launchers.arguments import add_number
 from launchers.bench.models import builder
 from pvvae.errors import ConfigError
 
@@ -38,65 +38,21 @@ LATENTS = {"t4s16": (4, 16), "t4s8": (4, 8)}
 
 def declare(parser: argparse.ArgumentParser) -> None:
     """The options of this bench."""
-    parser.add_argument(
-        "--depth",
-        type=number(Depth),
-        default=2,
-        metavar="N",
-        help="blocks of the network; default: 2",
-    )
-    parser.add_argument(
-        "--width",
-        type=number(Channels),
-        default=1152,
-        metavar="N",
-        help="channels of a block; default: 1152, as in Latte-XL",
-    )
-    parser.add_argument(
-        "--heads",
-        type=number(Depth),
-        default=16,
-        metavar="N",
-        help="attention heads of a block; default: 16",
-    )
-    parser.add_argument(
-        "--batch", type=number(Count), default=2, metavar="N", help="clips in a step; default: 2"
-    )
-    parser.add_argument(
-        "--size",
-        type=number(Pixels),
-        default=256,
-        metavar="PIXELS",
-        help="height and width of the clip; default: 256",
-    )
-    parser.add_argument(
-        "--warmup",
-        type=number(Number),
-        default=1,
-        metavar="N",
-        help="warm-up rounds; default: 1",
-    )
-    parser.add_argument(
-        "--rounds",
-        type=number(Count),
-        default=8,
-        metavar="N",
-        help="rounds that are timed; default: 8",
-    )
+    add_number(parser, "--depth", Depth, 2, "blocks of the network")
+    add_number(parser, "--width", Channels, 1152, "channels of a block", note="as in Latte-XL")
+    add_number(parser, "--heads", Depth, 16, "attention heads of a block")
+    add_number(parser, "--batch", Count, 2, "clips in a step")
+    add_number(parser, "--size", Pixels, 256, "height and width of the clip", metavar="PIXELS")
+    add_number(parser, "--warmup", Number, 1, "warm-up rounds")
+    add_number(parser, "--rounds", Count, 8, "rounds that are timed")
     parser.add_argument("--bf16", action="store_true", help="compute in bfloat16, as on GPUs")
-    parser.add_argument(
-        "--sampling",
-        type=number(Number),
-        default=3,
-        metavar="N",
-        help="rounds of sampling; 0 leaves it out; default: 3",
-    )
-    parser.add_argument(
+    add_number(parser, "--sampling", Number, 3, "rounds of sampling; 0 leaves it out")
+    add_number(
+        parser,
         "--whole",
-        type=number(Number),
-        default=1,
-        metavar="N",
-        help="timed rounds of the encoders, after one more; 0 leaves them out; default: 1",
+        Number,
+        1,
+        "timed rounds of the encoders, after one more; 0 leaves them out",
     )
     parser.add_argument(
         "--encoders",

@@ -13,7 +13,7 @@ from pathlib import Path
 from typing import Any
 
 from arch.ranges import Count, Positive
-from launchers.arguments import add_blocks, number
+from launchers.arguments import add_blocks, add_number
 from launchers.shipped_configs import config_named
 from pvvae.errors import ConfigError
 
@@ -36,19 +36,9 @@ def declare(parser: argparse.ArgumentParser) -> None:
     parser.add_argument(
         "overrides", nargs="*", metavar="key.path=value", help="overrides of that config's keys"
     )
-    parser.add_argument(
-        "--processes",
-        type=number(Count),
-        default=2,
-        metavar="N",
-        help="processes of every trial; default: 2",
-    )
-    parser.add_argument(
-        "--seconds",
-        type=number(Positive),
-        default=4.0,
-        metavar="S",
-        help="seconds for which each trial is timed; default: 4",
+    add_number(parser, "--processes", Count, 2, "processes of every trial")
+    add_number(
+        parser, "--seconds", Positive, 4.0, "seconds for which each trial is timed", metavar="S"
     )
     add_blocks(parser, default=12, what="combination")
 

@@ -13,7 +13,7 @@ from pathlib import Path
 from typing import Any
 
 from arch.ranges import Count, Number
-from launchers.arguments import add_blocks, clip_of, number
+from launchers.arguments import add_blocks, add_number, clip_of
 from launchers.bench.models import builder
 from launchers.shipped_configs import config_named
 from pvvae.errors import ConfigError
@@ -71,13 +71,9 @@ def declare(parser: argparse.ArgumentParser) -> None:
     parser.add_argument(
         "--clip", default="17x64x64", metavar="TxHxW", help="size of the clips; default: 17x64x64"
     )
-    for name, kind, default, meaning in (
-        ("--batch", Count, 2, "clips in a step"),
-        ("--steps", Count, 10, "steps in a block"),
-        ("--warmup", Number, 1, "blocks that are not timed"),
-    ):
-        text = f"{meaning}; default: {default}"
-        parser.add_argument(name, type=number(kind), default=default, metavar="N", help=text)
+    add_number(parser, "--batch", Count, 2, "clips in a step")
+    add_number(parser, "--steps", Count, 10, "steps in a block")
+    add_number(parser, "--warmup", Number, 1, "blocks that are not timed")
     add_blocks(parser, default=8, what="candidate")
     parser.add_argument(
         "--apart",

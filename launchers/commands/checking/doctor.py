@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Annotated
 from humanize import naturalsize
 
 from arch.ranges import Count, Range
-from launchers.arguments import GOES_ON, add_command, add_overrides, number
+from launchers.arguments import GOES_ON, add_command, add_number, add_overrides, number
 from launchers.outputs import add_overwrite, claim_folder
 from launchers.shipped_configs import config_named
 from pvvae.errors import ConfigError
@@ -67,13 +67,7 @@ def add(commands: Commands) -> None:
         help="check what this config needs; `pvvae configs` lists them",
     )
     add_overrides(doctor)
-    doctor.add_argument(
-        "--nodes",
-        type=number(Count),
-        default=1,
-        metavar="N",
-        help="number of nodes like this one; default: 1",
-    )
+    add_number(doctor, "--nodes", Count, 1, "number of nodes like this one")
     doctor.add_argument(
         "--processes",
         type=number(Count),
@@ -94,12 +88,12 @@ def add(commands: Commands) -> None:
     doctor.add_argument(
         "--accelerator", action="store_true", help="run the GPU checks (docs/gpus.md)"
     )
-    doctor.add_argument(
+    add_number(
+        doctor,
         "--minutes",
-        type=number(Annotated[float, Range(0.0, 1e6, above=True)]),
-        default=8.0,
-        metavar="N",
-        help="time limit for the checks of --accelerator; default: 8",
+        Annotated[float, Range(0.0, 1e6, above=True)],
+        8.0,
+        "time limit for the checks of --accelerator",
     )
     doctor.add_argument(
         "--only",

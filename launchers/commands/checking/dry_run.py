@@ -5,7 +5,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from arch.ranges import Count
-from launchers.arguments import add_command, add_overrides, number
+from launchers.arguments import add_command, add_number, add_overrides
 from launchers.shipped_configs import config_named
 
 if TYPE_CHECKING:
@@ -43,13 +43,7 @@ def add(commands: Commands) -> None:
         help="the config to try; `pvvae configs` lists them",
     )
     add_overrides(dry)
-    dry.add_argument(
-        "--processes",
-        type=number(Count),
-        default=16,
-        metavar="N",
-        help="processes that the simulated run has; default: 16",
-    )
+    add_number(dry, "--processes", Count, 16, "processes that the simulated run has")
 
 
 def _dry(arguments: argparse.Namespace) -> int:

@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING
 
 from arch.ranges import Count, Length, Seed, Several
 from launchers.analysis_options import add_clips, claim_pages, clips_of, labels_of, vaes_of
-from launchers.arguments import GOES_ON, add_command, number
+from launchers.arguments import GOES_ON, add_command, add_number, add_page_folder, number
 from launchers.outputs import add_overwrite, check_output, claim_folder
 from launchers.shipped_configs import config_named
 from pvvae.errors import ConfigError
@@ -136,19 +136,9 @@ def add(commands: Commands) -> None:
     paths.add_argument(
         "runs", nargs="+", type=Path, metavar="RUN", help="a Latte run, or a bundled model"
     )
-    paths.add_argument(
-        "--num", type=number(Count), default=64, metavar="N", help="number of samples; default: 64"
-    )
-    paths.add_argument(
-        "--steps", type=number(Several), default=100, metavar="N", help="Euler steps; default: 100"
-    )
-    paths.add_argument(
-        "--seed",
-        type=number(Seed),
-        default=0,
-        metavar="N",
-        help="seed of the noise that sampling begins with; default: 0",
-    )
+    add_number(paths, "--num", Count, 64, "number of samples")
+    add_number(paths, "--steps", Several, 100, "Euler steps")
+    add_number(paths, "--seed", Seed, 0, "seed of the noise that sampling begins with")
     paths.add_argument("--json", type=Path, metavar="OUT", help="write results and protocol")
     add_overwrite(paths)
 
@@ -183,13 +173,7 @@ def add(commands: Commands) -> None:
         metavar="FILE",
         help="what `pvvae analyze paths --json` wrote",
     )
-    predictors.add_argument(
-        "--out",
-        type=Path,
-        default=Path("predictors"),
-        metavar="OUT",
-        help="folder for the page; default: predictors",
-    )
+    add_page_folder(predictors, "predictors")
     add_overwrite(predictors)
 
 

@@ -5,7 +5,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from arch.ranges import Count, Length, Seed
-from launchers.arguments import GOES_ON, add_command, in_range, number, rows_and_columns
+from launchers.arguments import GOES_ON, add_command, add_number, in_range, number, rows_and_columns
 from launchers.outputs import add_overwrite, check_ending, check_output
 from pvvae.accelerator import driver_error_line
 from pvvae.errors import ConfigError
@@ -75,13 +75,7 @@ def add(commands: Commands) -> None:
         metavar="N",
         help="number of clips to take from each of A and B; default: all",
     )
-    metrics.add_argument(
-        "--seed",
-        type=number(Seed),
-        default=0,
-        metavar="N",
-        help="sampling seed of --num; default: 0",
-    )
+    add_number(metrics, "--seed", Seed, 0, "sampling seed of --num")
     metrics.add_argument(
         "--observed",
         type=number(Length),

@@ -11,6 +11,7 @@ from launchers.arguments import (
     GOES_ON,
     RunCommand,
     add_command,
+    add_number,
     folder_here,
     number,
     rows_and_columns,
@@ -50,13 +51,7 @@ def add_trained(commands: Commands, name: str, *, help: str, more: str, run: Run
         metavar="CLIPS",
         help="training clips for the probe heads",
     )
-    probe.add_argument(
-        "--train-num",
-        type=number(Several),
-        default=1000,
-        metavar="N",
-        help="number of clips to fit heads on; default: 1000",
-    )
+    add_number(probe, "--train-num", Several, 1000, "number of clips to fit heads on")
     probe.add_argument(
         "--block",
         nargs="+",
@@ -74,45 +69,17 @@ def add_trained(commands: Commands, name: str, *, help: str, more: str, run: Run
         help="noise level of the denoiser; of several, the best is used; default: 0.2",
     )
     probe.add_argument("--pixels", action="store_true", help="probe raw pixels too")
-    probe.add_argument(
-        "--seeds",
-        type=number(Count),
-        default=3,
-        metavar="N",
-        help="probe heads per feature source; default: 3",
-    )
-    probe.add_argument(
-        "--steps",
-        type=number(Steps),
-        default=2000,
-        metavar="N",
-        help="training steps per head; default: 2000",
-    )
-    probe.add_argument(
-        "--batch",
-        type=number(Count),
-        default=8,
-        metavar="N",
-        help="batch size for training a probe head; default: 8",
-    )
-    probe.add_argument(
-        "--width", type=number(Count), default=64, metavar="N", help="width of a head; default: 64"
-    )
-    probe.add_argument(
-        "--lr",
-        type=number(Positive),
-        default=1e-3,
-        metavar="RATE",
-        help="learning rate of a head; default: 0.001",
-    )
+    add_number(probe, "--seeds", Count, 3, "probe heads per feature source")
+    add_number(probe, "--steps", Steps, 2000, "training steps per head")
+    add_number(probe, "--batch", Count, 8, "batch size for training a probe head")
+    add_number(probe, "--width", Count, 64, "width of a head")
+    add_number(probe, "--lr", Positive, 1e-3, "learning rate of a head", metavar="RATE")
     add_shown(probe)
 
 
 def add_shown(probe: Parser) -> None:
     """Add ``--shown``, the number of clips that the report displays."""
-    probe.add_argument(
-        "--shown", type=number(Number), default=6, metavar="N", help="clips on the page; default: 6"
-    )
+    add_number(probe, "--shown", Number, 6, "clips on the page")
 
 
 def claim_probe(arguments: argparse.Namespace) -> None:
@@ -324,13 +291,7 @@ def add(commands: Commands) -> None:
         help="number of frames that the encoder sees before predicting the rest; default: about "
         "half of the clip",
     )
-    tracers.add_argument(
-        "--points",
-        type=number(Count),
-        default=32,
-        metavar="N",
-        help="maximum number of tracked points per scene; default: 32",
-    )
+    add_number(tracers, "--points", Count, 32, "maximum number of tracked points per scene")
     add_shown(tracers)
 
 

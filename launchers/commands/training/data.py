@@ -7,7 +7,14 @@ from typing import TYPE_CHECKING
 from humanize import naturalsize
 
 from arch.ranges import Count, Pixels, Seed
-from launchers.arguments import GOES_ON, add_command, folder_anywhere, folder_here, number
+from launchers.arguments import (
+    GOES_ON,
+    add_command,
+    add_number,
+    folder_anywhere,
+    folder_here,
+    number,
+)
 from launchers.commands.training import data_inspect, data_prepare, data_synthetic
 from launchers.commands.training.data_prepare import pack_with_progress
 from launchers.outputs import check_data_folder
@@ -78,20 +85,10 @@ def add(commands: Commands) -> None:
         then=("pvvae data inspect {out}",),
     )
     samples.add_argument("out", type=Path, metavar="OUT", help="folder for the prepared clips")
-    samples.add_argument(
-        "--short-side",
-        type=number(Pixels),
-        default=96,
-        metavar="PIXELS",
-        help="length of a clip's shorter side; default: 96",
+    add_number(
+        samples, "--short-side", Pixels, 96, "length of a clip's shorter side", metavar="PIXELS"
     )
-    samples.add_argument(
-        "--shards",
-        type=number(Count),
-        default=4,
-        metavar="N",
-        help="number of tar files to write; default: 4",
-    )
+    add_number(samples, "--shards", Count, 4, "number of tar files to write")
     samples.add_argument(
         "--together",
         action="store_true",
@@ -165,13 +162,7 @@ def add_subset(commands: Commands) -> None:
         action="store_true",
         help="put the fraction in DIR/held_out and the rest in DIR/train",
     )
-    subset.add_argument(
-        "--seed",
-        type=number(Seed),
-        default=0,
-        metavar="N",
-        help="each seed takes other clips; default: 0",
-    )
+    add_number(subset, "--seed", Seed, 0, "each seed takes other clips")
     subset.add_argument(
         "--out", type=Path, required=True, metavar="DIR", help="output folder for the subset"
     )

@@ -6,7 +6,7 @@ from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from launchers.arguments import add_command, add_overrides, folder_anywhere
+from launchers.arguments import add_command, add_overrides, add_page_folder, folder_anywhere
 from launchers.outputs import add_overwrite, claim_folder
 from launchers.shipped_configs import config_named
 from pvvae.addresses import is_remote
@@ -61,13 +61,7 @@ def add(commands: Commands) -> None:
         metavar="CONFIG",
         help="training config; the report shows which clips fit its buckets",
     )
-    inspect.add_argument(
-        "--out",
-        type=Path,
-        default=Path("inspected"),
-        metavar="OUT",
-        help="folder for the page; default: inspected",
-    )
+    add_page_folder(inspect, "inspected")
     add_overwrite(inspect)
 
 

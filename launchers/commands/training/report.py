@@ -4,7 +4,7 @@ import argparse
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from launchers.arguments import add_command
+from launchers.arguments import add_command, add_page_folder, add_runs
 from launchers.outputs import add_overwrite, claim_folder
 
 if TYPE_CHECKING:
@@ -29,21 +29,8 @@ def add(commands: Commands) -> None:
         made="{out}/index.html",
         then=("pvvae watch {runs}",),
     )
-    report.add_argument(
-        "runs",
-        type=Path,
-        nargs="?",
-        default=Path("runs"),
-        metavar="RUNS",
-        help="folder of runs; default: runs",
-    )
-    report.add_argument(
-        "--out",
-        type=Path,
-        default=Path("report"),
-        metavar="FOLDER",
-        help="folder for the page; default: report",
-    )
+    add_runs(report)
+    add_page_folder(report, "report", metavar="FOLDER")
     report.add_argument(
         "--plots", type=Path, metavar="FOLDER", help="write training's curves as SVG files too"
     )

@@ -1,10 +1,9 @@
 """``pvvae status``: progress of runs."""
 
 import argparse
-from pathlib import Path
 from typing import TYPE_CHECKING
 
-from launchers.arguments import add_command
+from launchers.arguments import add_command, add_runs
 from pvvae.errors import ConfigError
 
 if TYPE_CHECKING:
@@ -35,14 +34,7 @@ def add(commands: Commands) -> None:
         made="{runs}",
         then=("pvvae report {runs}", "pvvae watch {runs}"),
     )
-    status.add_argument(
-        "runs",
-        type=Path,
-        nargs="?",
-        default=Path("runs"),
-        metavar="RUNS",
-        help="folder of runs; default: runs",
-    )
+    add_runs(status)
     status.add_argument(
         "--unneeded",
         action="store_true",

@@ -1,11 +1,10 @@
 """``pvvae watch``: the report served in a browser, updated while runs go on."""
 
 import argparse
-from pathlib import Path
 from typing import TYPE_CHECKING, Annotated
 
 from arch.ranges import Range
-from launchers.arguments import add_command, number
+from launchers.arguments import add_command, add_number, add_runs
 
 if TYPE_CHECKING:
     from launchers.arguments import Commands
@@ -33,34 +32,15 @@ def add(commands: Commands) -> None:
         run=_watch,
         interrupted="the page is no longer served; runs go on",
     )
-    watch.add_argument(
-        "runs",
-        type=Path,
-        nargs="?",
-        default=Path("runs"),
-        metavar="RUNS",
-        help="folder of runs; default: runs",
-    )
-    watch.add_argument(
-        "--port",
-        type=number(Port),
-        metavar="PORT",
-        default=8765,
-        help="port of the page, 0 for any free one; default: 8765",
-    )
+    add_runs(watch)
+    add_number(watch, "--port", Port, 8765, "port of the page, 0 for any free one", metavar="PORT")
     watch.add_argument(
         "--host",
         default="127.0.0.1",
         metavar="ADDRESS",
         help="address of the page; default: 127.0.0.1, which only this machine can open",
     )
-    watch.add_argument(
-        "--every",
-        type=number(Seconds),
-        default=10,
-        metavar="SECONDS",
-        help="refresh interval in seconds; default: 10",
-    )
+    add_number(watch, "--every", Seconds, 10, "refresh interval in seconds", metavar="SECONDS")
 
 
 def _watch(arguments: argparse.Namespace) -> int:

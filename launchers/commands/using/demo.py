@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 
 from humanize import naturalsize
 
-from launchers.arguments import add_command
+from launchers.arguments import add_command, add_page_folder
 from launchers.outputs import add_overwrite, claim_folder
 from pvvae.errors import ConfigError
 
@@ -63,13 +63,7 @@ def add(commands: Commands) -> None:
         metavar="RUNS",
         help=f"also show the fine-tuned networks in RUNS/NAME/{', '.join(TRAINED_ON.values())}",
     )
-    demo.add_argument(
-        "--out",
-        type=Path,
-        default=Path("demo"),
-        metavar="FOLDER",
-        help="folder for the page; default: demo",
-    )
+    add_page_folder(demo, "demo", metavar="FOLDER")
     demo.add_argument(
         "--pictures",
         type=Path,

@@ -7,7 +7,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from arch.ranges import Length, Seed
-from launchers.arguments import UNTOUCHED, add_command, existing_file, number
+from launchers.arguments import UNTOUCHED, add_command, add_number, existing_file
 from launchers.outputs import add_overwrite, check_ending, check_output
 from launchers.tile_options import add_tiles, chosen_tiling
 from pvvae.errors import ConfigError, one_line
@@ -52,27 +52,15 @@ def add(commands: Commands) -> None:
     predict.add_argument(
         "--run", type=Path, required=True, metavar="RUN", help="folder of a pipeline or a VAE stage"
     )
-    predict.add_argument(
+    add_number(
+        predict,
         "--observed",
-        type=number(Length),
-        default=9,
-        metavar="N",
-        help="number of frames that the encoder sees before predicting the rest; default: 9",
+        Length,
+        9,
+        "number of frames that the encoder sees before predicting the rest",
     )
-    predict.add_argument(
-        "--frames",
-        type=number(Length),
-        default=17,
-        metavar="N",
-        help="length of the clip; default: 17",
-    )
-    predict.add_argument(
-        "--seed",
-        type=number(Seed),
-        default=0,
-        metavar="N",
-        help="seed of a Gaussian pad's noise; default: 0",
-    )
+    add_number(predict, "--frames", Length, 17, "length of the clip")
+    add_number(predict, "--seed", Seed, 0, "seed of a Gaussian pad's noise")
     add_tiles(predict, default="a Transformer's training size where that helps, and else none")
     add_overwrite(predict)
 

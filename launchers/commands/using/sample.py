@@ -7,7 +7,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Annotated
 
 from arch.ranges import Count, Length, Pixels, Range, Seed
-from launchers.arguments import GOES_ON, add_command, number
+from launchers.arguments import GOES_ON, add_command, add_number, number
 from launchers.outputs import NOTE, add_overwrite, check_claim
 from pvvae.errors import ConfigError
 from pvvae.files import can_write, write_text
@@ -169,13 +169,7 @@ def add(commands: Commands) -> None:
         help="reference latent size, in elements, for the timestep shift, such as 4096; default: "
         "as recommended, or none",
     )
-    sample.add_argument(
-        "--seed",
-        type=number(Seed),
-        default=0,
-        metavar="N",
-        help="each seed makes other videos; default: 0",
-    )
+    add_number(sample, "--seed", Seed, 0, "each seed makes other videos")
     sample.add_argument(
         "--format",
         default="mp4,sheet",
