@@ -14,6 +14,7 @@ from launchers.bench.models import declare_clip
 from launchers.memory_budget import peak_resident
 from launchers.shipped_configs import config_named
 from pvvae.errors import ConfigError
+from pvvae.evaluate.timing.rounds import timed
 
 if TYPE_CHECKING:
     from torch import Tensor
@@ -34,7 +35,7 @@ def measure_artefacts(config: str, overrides: Sequence[str], *, rounds: int) -> 
     from stages import program
     from stages.evaluations import evaluate_reconstruction
 
-    def timed(arm: str, folder: Path) -> tuple[float, float]:
+    def evaluated(arm: str, folder: Path) -> tuple[float, float]:
         sets = [*overrides, *ARMS[arm], f"run={folder}"]
         stage, loaded = program.load(config_named(config), sets)
         if not isinstance(loaded, evaluate_reconstruction.Config):
@@ -45,10 +46,10 @@ def measure_artefacts(config: str, overrides: Sequence[str], *, rounds: int) -> 
 
     laps: dict[str, list[tuple[float, float]]] = {arm: [] for arm in ARMS}
     with tempfile.TemporaryDirectory() as folder:
-        timed("with", Path(folder) / "first")
+        evaluated("with", Path(folder) / "first")
         for turn in range(rounds):
             for arm in sorted(ARMS, reverse=turn % 2 == 1):
-                laps[arm].append(timed(arm, Path(folder) / f"{arm}_{turn}"))
+                laps[arm].append(evaluated(arm, Path(folder) / f"{arm}_{turn}"))
     seconds, cpu = ({arm: [lap[i] for lap in laps[arm]] for arm in ARMS} for i in (0, 1))
     return {
         "ratios": {"with/without": 1 / _ratio(seconds)},
@@ -214,13 +215,9 @@ def _turn(videos: FVD, clip: Tensor, *, real: bool) -> tuple[float, float]:
 
 
 def _timed(work: Callable[[], object]) -> float:
-    import torch
+    from pvvae.evaluate.timing.speed import now
 
-    began = time.perf_counter()
-    work()
-    if torch.cuda.is_available():
-        torch.cuda.synchronize()
-    return time.perf_counter() - began
+    return timed(work, clock=now)()
 
 
 def _noise(shape: tuple[int, ...], *, seed: int) -> Tensor:

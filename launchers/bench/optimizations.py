@@ -2,7 +2,6 @@
 
 import argparse
 import statistics
-import time
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
@@ -10,6 +9,7 @@ from typing import TYPE_CHECKING, Any
 from arch.ranges import Count, Number
 from launchers.arguments import add_number, clip_of
 from launchers.bench.models import builder, declare_clip
+from pvvae.evaluate.timing.rounds import interleaved, timed
 
 if TYPE_CHECKING:
     from torch import Tensor
@@ -55,6 +55,7 @@ def run(arguments: argparse.Namespace) -> dict[str, Any]:
     import torch
 
     from pvvae import distributed
+    from pvvae.evaluate.timing.speed import now
 
     clip = clip_of(arguments.clip)
     rounds = arguments.rounds
@@ -64,12 +65,10 @@ def run(arguments: argparse.Namespace) -> dict[str, Any]:
         for name, make in levers(clip).items():
             lever = make()
             _check(name, lever)
-            for _ in range(arguments.warmup):
-                lever.with_it(), lever.without()
-            pairs = [(_seconds(lever.with_it), _seconds(lever.without)) for _ in range(rounds)]
-            fast, slow = (statistics.median(column) for column in zip(*pairs, strict=True))
-            ratios[name] = slow / fast
-            parts = [b / a for a, b in pairs] * 2  # quantiles() wants two at least
+            ways = {"on": timed(lever.with_it, clock=now), "off": timed(lever.without, clock=now)}
+            fast, slow = interleaved(ways, warmup=arguments.warmup, rounds=rounds).values()
+            ratios[name] = statistics.median(slow) / statistics.median(fast)
+            parts = [b / a for a, b in zip(fast, slow, strict=True)] * 2  # two at least
             low, _, high = statistics.quantiles(parts, n=4)
             quartiles[name] = [low, high]
     return {"ratios": ratios, "quartiles": quartiles, "protocol": {"clip": clip, "rounds": rounds}}
@@ -205,18 +204,3 @@ def _check(name: str, lever: Lever) -> None:
         torch.testing.assert_close(
             lever.with_it(), lever.without(), rtol=1e-3, atol=1e-3, msg=f"{name}: not the same"
         )
-
-
-def _seconds(work: Callable[[], Tensor]) -> float:
-    import torch
-
-    from pvvae import distributed
-
-    def now() -> float:
-        if distributed.device().type == "cuda":
-            torch.cuda.synchronize()
-        return time.perf_counter()
-
-    began = now()
-    work()
-    return now() - began

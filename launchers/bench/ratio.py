@@ -1,10 +1,9 @@
 """The ratio of two series of timings, with its interval."""
 
+import resource
 import statistics
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Sequence
 from dataclasses import asdict, dataclass
-
-from pvvae.evaluate.timing.rounds import interleaved
 
 
 @dataclass(frozen=True)
@@ -48,11 +47,20 @@ class Ratio:
         return asdict(self)
 
 
-def in_turn(
-    ways: Mapping[str, Callable[[], tuple[float, float]]], blocks: int
-) -> dict[str, list[tuple[float, float]]]:
-    """Wall-clock and CPU seconds of each way, measured in alternation after a warm-up round."""
-    return interleaved(ways, warmup=1, rounds=blocks)
+def by_clocks(
+    title: str, first: Sequence[tuple[float, float]], second: Sequence[tuple[float, float]]
+) -> dict[str, Ratio]:
+    """The ratios of two series of laps by the clock and by CPU time, under their titles."""
+    return {
+        title + end: Ratio.of([lap[i] for lap in first], [lap[i] for lap in second], block=1)
+        for i, end in enumerate(("", " cpu"))
+    }
+
+
+def cpu_seconds(who: int = resource.RUSAGE_CHILDREN) -> float:
+    """The CPU time of the children that have ended, or of this process."""
+    usage = resource.getrusage(who)
+    return usage.ru_utime + usage.ru_stime
 
 
 def _means(seconds: Sequence[float], block: int) -> list[float]:

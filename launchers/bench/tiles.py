@@ -475,6 +475,7 @@ def _measure_seams(arguments: argparse.Namespace) -> dict[str, Any]:
 
     from pvvae import distributed
     from pvvae.autoencoder.long_video import valid_length
+    from pvvae.autoencoder.tiling import Tiling
     from pvvae.data.video.video import iterate_video
     from pvvae.pretrained.runs import load_vae
 
@@ -482,11 +483,15 @@ def _measure_seams(arguments: argparse.Namespace) -> dict[str, Any]:
     vae = load_vae(arguments.run).to(distributed.device())
     valid_length(vae, arguments.frames, "--frames")
     clip = np.stack(list(islice(iterate_video(arguments.video), arguments.frames)))
-    seams = {n: _seams(vae, clip, (arguments.tile, n)) for n in arguments.overlaps}
+    tilings, seams = {}, {}
+    with said_of("--tile, --overlaps"):
+        for overlap in arguments.overlaps:
+            tilings[overlap] = Tiling(size=arguments.tile, overlap=overlap)
+            seams[overlap] = _seams(vae, clip, tilings[overlap])
     whole, seconds = _rebuilt(vae, clip, None)
     ratios, overlaps = {}, {}
     for overlap, near in seams.items():
-        tiled, taken = _rebuilt(vae, clip, (arguments.tile, overlap))
+        tiled, taken = _rebuilt(vae, clip, tilings[overlap])
         ratios[f"overlap {overlap}/whole"] = seconds / taken
         overlaps[str(overlap)] = {
             "seams": _psnr(tiled, whole, near),
@@ -515,35 +520,21 @@ def table(result: Mapping[str, Any]) -> str:
     return "\n".join(lines + ratios)
 
 
-def _rebuilt(
-    vae: PredictiveVAE, clip: Frames, tiling: tuple[int, int] | None
-) -> tuple[Frames, float]:
+def _rebuilt(vae: PredictiveVAE, clip: Frames, tiling: Tiling | None) -> tuple[Frames, float]:
     from pvvae.autoencoder.long_video import Rebuilder
 
     began = time.perf_counter()
-    rebuilder = Rebuilder(vae, frames=len(clip), tiling=None if tiling is None else _tiling(tiling))
+    rebuilder = Rebuilder(vae, frames=len(clip), tiling=tiling)
     ((_, recon),) = rebuilder.rebuild(clip)
     return recon, time.perf_counter() - began
 
 
-def _tiling(tiling: tuple[int, int]) -> Any:
-    from pvvae.autoencoder.tiling import Tiling
-
-    try:
-        return Tiling(size=tiling[0], overlap=tiling[1])
-    except ValueError as error:
-        raise ConfigError(f"--overlaps: {error}") from None
-
-
-def _seams(vae: PredictiveVAE, clip: Frames, tiling: tuple[int, int]) -> Tensor:
+def _seams(vae: PredictiveVAE, clip: Frames, tiling: Tiling) -> Tensor:
     from pvvae.autoencoder.tiling import Tiles
 
     stride = vae.backbone.stride.space
     height, width = (-(-size // stride) * stride for size in clip.shape[1:3])
-    try:
-        near = Tiles(height, width, _tiling(tiling), stride=stride).near_edges(SEAM_PIXELS)
-    except ValueError as error:
-        raise ConfigError(f"--tile, --overlaps: {error}") from None
+    near = Tiles(height, width, tiling, stride=stride).near_edges(SEAM_PIXELS)
     return near[: clip.shape[1], : clip.shape[2]]
 
 

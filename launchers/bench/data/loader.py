@@ -8,7 +8,8 @@ from typing import Any
 
 from arch.ranges import Count
 from launchers.arguments import add_blocks, add_number
-from launchers.bench.ratio import Ratio, in_turn
+from launchers.bench.ratio import Ratio, by_clocks
+from pvvae.evaluate.timing.rounds import interleaved
 
 HELP = "the data loader beside bare decoding; indexes of ten million samples"
 EXAMPLE = """\
@@ -75,8 +76,7 @@ def run(arguments: argparse.Namespace) -> dict[str, Any]:
     from pvvae.data.prepare.sample_videos import BUNNY
 
     keep_freed_memory()  # as a stage's process does
-    ratios: dict[str, float] = {}
-    details: dict[str, Any] = {}
+    found: dict[str, Ratio] = {}
     with tempfile.TemporaryDirectory(prefix="pvvae-bench-") as name:
         folder = Path(name)
         video = arguments.video or BUNNY.path()
@@ -89,26 +89,27 @@ def run(arguments: argparse.Namespace) -> dict[str, Any]:
                 way.__name__: (lambda way=way, shards=shards: way(shards, CLIPS, arguments.workers))
                 for way in (loader, bare, webdataset)
             }
-            laps = in_turn(ways, arguments.blocks)
+            laps = interleaved(ways, warmup=1, rounds=arguments.blocks)
             for rival in ("bare", "webdataset"):
-                for clock in (0, 1):
-                    first, second = ([lap[clock] for lap in laps[n]] for n in ("loader", rival))
-                    title = f"loader/{rival} {frames} frames{' cpu' if clock else ''}"
-                    ratio = Ratio.of(first, second, block=1)
-                    ratios[title], details[title] = ratio.value, ratio.data()
-        troubles = trouble_costs(
+                found |= by_clocks(f"loader/{rival} {frames} frames", laps["loader"], laps[rival])
+        found |= trouble_costs(
             folder / "troubles", workers=arguments.workers, blocks=arguments.blocks
         )
-        for title, ratio in troubles.items():
-            ratios[title], details[title] = ratio.value, ratio.data()
-        drawn = draw_costs(arguments.samples)
-        title = f"draw of {arguments.samples:,}/100,000 cpu"
-        ratios[title], details[title] = drawn.value, drawn.data()
+        found[f"draw of {arguments.samples:,}/100,000 cpu"] = draw_costs(arguments.samples)
         figures = batch_costs() | late_costs(shards, workers=arguments.workers)
         figures["a clip that does not come is named, s"] = seconds_to_name_a_stall(folder / "stall")
         figures |= index_costs(folder / "index", arguments.samples)
         figures |= latent_costs(folder / "latents", arguments.latent_shards)
-    return {"ratios": ratios, "details": details, "figures": figures, "clips": clips}
+    return result_of(found, figures) | {"clips": clips}
+
+
+def result_of(ratios: Mapping[str, Ratio], figures: Mapping[str, float]) -> dict[str, Any]:
+    """A result in the form that :func:`table` shows."""
+    return {
+        "ratios": {title: ratio.value for title, ratio in ratios.items()},
+        "details": {title: ratio.data() for title, ratio in ratios.items()},
+        "figures": figures,
+    }
 
 
 def table(result: Mapping[str, Any]) -> str:

@@ -13,6 +13,7 @@ from multiprocessing import get_context
 from pathlib import Path
 from statistics import median
 from typing import Any
+from unittest.mock import patch
 
 import av
 import cv2
@@ -21,7 +22,7 @@ import torch
 from av.video.reformatter import VideoReformatter
 from numpy.typing import NDArray
 
-from launchers.bench.ratio import Ratio, in_turn
+from launchers.bench.ratio import Ratio, by_clocks, cpu_seconds
 from pvvae import distributed
 from pvvae.data.clips import DataConfig, SentClips, TrainingClips
 from pvvae.data.latents.shards import (
@@ -39,6 +40,7 @@ from pvvae.data.shards.index import ShardIndex
 from pvvae.data.shards.samples import Contents, Shard, save_contents
 from pvvae.data.shards.tars import write_tar
 from pvvae.data.video.conversion import EXACT
+from pvvae.evaluate.timing import rounds
 
 # --- Decoding the same clips in three ways
 
@@ -84,16 +86,20 @@ def read_clips(index: ShardIndex, clips: int, workers: int) -> None:
     """Have the loader read ``clips`` clips in batches of four."""
     bucket = Bucket(frames=FRAMES, height=SIDE, width=SIDE, batch=4)
     schedule = Schedule([bucket], micro_batches=1, steps=clips // 4, num_samples=len(index), seed=0)
-    samples = FittingSamples(Samples([index]), seed=0)
-    reader = ClipReader(
-        samples, seed=0, stride=1, fps=None, min_scale=1.0, flip=0.5, resize="pillow"
-    )
+    reader = _reader_of(index)
 
     def choose(draw: MicroBatchDraw) -> NDArray[np.int64]:
         return schedule.sample_ids(draw.positions)
 
     for batch in Batches(schedule, reader, choose, [0]).read_ahead(0, workers=workers):
         assert batch.clips.shape == (4, FRAMES, SIDE, SIDE, 3)
+
+
+def _reader_of(index: ShardIndex, **more: bool) -> ClipReader:
+    samples = FittingSamples(Samples([index]), seed=0)
+    return ClipReader(
+        samples, seed=0, stride=1, fps=None, min_scale=1.0, flip=0.5, resize="pillow", **more
+    )
 
 
 def bare(shards: Path, clips: int, workers: int) -> LapTimes:
@@ -169,8 +175,7 @@ def timed(work: Callable[[], object]) -> LapTimes:
 
 def _cpu_seconds() -> float:
     """CPU seconds of this process, and of its children that have ended."""
-    used = [resource.getrusage(who) for who in (resource.RUSAGE_SELF, resource.RUSAGE_CHILDREN)]
-    return sum(of.ru_utime + of.ru_stime for of in used)
+    return cpu_seconds(resource.RUSAGE_SELF) + cpu_seconds()
 
 
 # --- The CPU time of a training clip
@@ -216,17 +221,7 @@ class _TimedReader:
     """Reads clips as a data worker does, from the tar file to their place in a batch."""
 
     def __init__(self, shards: Path, *, side: int, planar: bool) -> None:
-        samples = FittingSamples(Samples([ShardIndex.open(shards)]), seed=0)
-        self._reader = ClipReader(
-            samples,
-            seed=0,
-            stride=1,
-            fps=None,
-            min_scale=1.0,
-            flip=0.5,
-            resize="pillow",
-            planar=planar,
-        )
+        self._reader = _reader_of(ShardIndex.open(shards), planar=planar)
         self._bucket = Bucket(frames=FRAMES, height=side, width=side, batch=1)
         self._out = np.empty((FRAMES, side, side, 3), np.uint8)
         self.seconds: list[float] = []
@@ -287,12 +282,10 @@ def batch_costs() -> dict[str, float]:
     torch.set_num_threads(1)
     device = distributed.device()
 
-    def on_device() -> float:
-        began = time.process_time()
-        SentClips(clips, device).pixels()
-        return 1000 * (time.process_time() - began)
+    lap = rounds.timed(lambda: SentClips(clips, device).pixels(), clock=time.process_time)
+    lap()  # warms up
 
-    return {f"batch to floats on {device.type}, cpu ms": _median_of(on_device)}
+    return {f"batch to floats on {device.type}, cpu ms": 1000 * median(lap() for _ in range(7))}
 
 
 def index_costs(folder: Path, samples: int) -> dict[str, float]:
@@ -399,12 +392,6 @@ def _private_bytes() -> int:
     return sum(int(sizes[name].split()[0]) for name in ("Private_Dirty",)) * 1024
 
 
-def _median_of(measure: Callable[[], float], *, times: int = 7) -> float:
-    """The median of some measurements, after one that does not count."""
-    measure()
-    return median(measure() for _ in range(times))
-
-
 # --- Broken clips, remote shards and stalled disks
 
 TROUBLE_CLIPS = 100
@@ -440,27 +427,17 @@ def trouble_costs(folder: Path, *, workers: int, blocks: int) -> dict[str, Ratio
     with (broken / index.shards[sample.shard].name).open("r+b") as tar:
         tar.seek(sample.offset + sample.size // 2)
         tar.write(b"\0" * 100)
-    kept = os.environ.get("PVVAE_CACHE")
-    os.environ["PVVAE_CACHE"] = str(folder / "cache")
-    try:
-        ways: dict[str, Callable[[], LapTimes]] = {
-            "whole": lambda: loader(whole, TROUBLE_CLIPS, workers),
-            "1% broken": lambda: loader(broken, TROUBLE_CLIPS, workers),
-            "warm cache": lambda: loader(f"file://{whole.resolve()}", TROUBLE_CLIPS, workers),
-        }
-        laps = in_turn(ways, blocks)
-    finally:
-        os.environ.pop("PVVAE_CACHE")
-        if kept is not None:
-            os.environ["PVVAE_CACHE"] = kept
-    rival = laps.pop("whole")
-    return {
-        f"loader, {name}/without{' cpu' if clock else ''}": Ratio.of(
-            [lap[clock] for lap in own], [lap[clock] for lap in rival], block=1
-        )
-        for name, own in laps.items()
-        for clock in (0, 1)
+    ways: dict[str, Callable[[], LapTimes]] = {
+        "whole": lambda: loader(whole, TROUBLE_CLIPS, workers),
+        "1% broken": lambda: loader(broken, TROUBLE_CLIPS, workers),
+        "warm cache": lambda: loader(f"file://{whole.resolve()}", TROUBLE_CLIPS, workers),
     }
+    with patch.dict(os.environ, PVVAE_CACHE=str(folder / "cache")):
+        laps = rounds.interleaved(ways, warmup=1, rounds=blocks)
+    rival, ratios = laps.pop("whole"), {}
+    for name, own in laps.items():
+        ratios |= by_clocks(f"loader, {name}/without", own, rival)
+    return ratios
 
 
 def seconds_to_name_a_stall(folder: Path) -> float:

@@ -5,14 +5,17 @@ import resource
 import shutil
 import tempfile
 import time
-from collections.abc import Callable, Mapping
+from collections.abc import Callable
 from multiprocessing import get_context
 from pathlib import Path
 from typing import Any
 
 from launchers.arguments import add_blocks
-from launchers.bench.ratio import Ratio, in_turn
+from launchers.bench.data.loader import result_of
+from launchers.bench.data.loader import table as table
+from launchers.bench.ratio import Ratio, by_clocks, cpu_seconds
 from launchers.memory_budget import peak_resident
+from pvvae.evaluate.timing.rounds import interleaved
 
 HELP = "packing videos: processes, copying, memory"
 EXAMPLE = """\
@@ -70,28 +73,21 @@ def run(arguments: argparse.Namespace) -> dict[str, Any]:
             samples = ((p.stem, {"mp4": p.read_bytes()}) for p in sorted(large.iterdir()))
             return _timed(out, lambda: write_tar(out / "0.tar", samples), processes=0)
 
-        found = in_turn(
+        found = interleaved(
             {
                 "2 processes": lambda: packed(2),
                 "1 process": lambda: packed(1),
                 "copying": copied,
                 "writing tars": written,
             },
-            arguments.blocks,
+            warmup=1,
+            rounds=arguments.blocks,
         )
         grown = _peak(folder / "many", MANY) - _peak(folder / "few", FEW)
-    details = {
-        f"{first}/{second}{' cpu' if clock else ''}": Ratio.of(
-            [lap[clock] for lap in found[first]], [lap[clock] for lap in found[second]], block=1
-        ).data()
-        for first, second in (("2 processes", "1 process"), ("copying", "writing tars"))
-        for clock in (0, 1)
-    }
-    return {
-        "ratios": {title: ratio["value"] for title, ratio in details.items()},
-        "details": details,
-        "figures": {"memory a clip, KiB": grown / (MANY - FEW)},
-    }
+    ratios: dict[str, Ratio] = {}
+    for first, second in (("2 processes", "1 process"), ("copying", "writing tars")):
+        ratios |= by_clocks(f"{first}/{second}", found[first], found[second])
+    return result_of(ratios, {"memory a clip, KiB": grown / (MANY - FEW)})
 
 
 def _enlarged(videos: Path, out: Path) -> Path:
@@ -109,9 +105,7 @@ def _timed(out: Path, work: Callable[[], object], *, processes: int) -> tuple[fl
     """Time ``work`` by the wall clock and as if each process had a core, then delete ``out``."""
 
     def used() -> tuple[float, float, float]:
-        whose = (resource.RUSAGE_SELF, resource.RUSAGE_CHILDREN)
-        own, helpers = (of.ru_utime + of.ru_stime for of in map(resource.getrusage, whose))
-        return time.perf_counter(), own, helpers
+        return time.perf_counter(), cpu_seconds(resource.RUSAGE_SELF), cpu_seconds()
 
     before = used()
     work()
@@ -134,10 +128,3 @@ def _pack_small(folder: Path, videos: int) -> int:
     report = pack(small, folder / "shards", frames=1, short_side=SIDE)
     assert sum(side.num_clips for side in report.folders) == LENGTH * videos
     return peak_resident() // 1024
-
-
-def table(result: Mapping[str, Any]) -> str:
-    """The result as lines for a terminal."""
-    from launchers.bench.data.loader import table as lines
-
-    return lines(result)

@@ -9,6 +9,7 @@ from arch.ranges import Channels, Count, Depth, Number, Pixels
 from launchers.arguments import add_number
 from launchers.bench.models import builder
 from pvvae.errors import ConfigError
+from pvvae.evaluate.timing.rounds import timed
 
 if TYPE_CHECKING:
     import torch
@@ -213,12 +214,10 @@ def _encoding(
     from pvvae import distributed
     from pvvae.evaluate.timing.speed import now
 
-    device, laps = distributed.device(), []
+    device = distributed.device()
     backbone.eval().to(device, dtype)
     x = torch.rand(clip, device=device).to(dtype) * 2 - 1
+    lap = timed(lambda: backbone.encode(x), clock=now)
     with torch.inference_mode():
-        for _ in range(1 + rounds):
-            began = now()
-            backbone.encode(x)
-            laps.append(now() - began)
-    return statistics.median(laps[1:])
+        lap()  # warms up
+        return statistics.median(lap() for _ in range(rounds))

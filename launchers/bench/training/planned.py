@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Any
 
 from launchers.arguments import add_blocks
 from pvvae.config.codec import SHIPPED_CONFIGS
+from pvvae.evaluate.timing import rounds
 
 if TYPE_CHECKING:
     from pvvae.plan.floors import Limits
@@ -142,12 +143,7 @@ def _limits() -> Limits:
     clock = time.process_time if is_host else now
 
     def median(work: Callable[[], object]) -> float:
-        found = []
-        for _ in range(9):
-            began = clock()
-            work()
-            found.append(clock() - began)
-        return statistics.median(found)
+        return statistics.median(rounds.timed(work, clock=clock)() for _ in range(9))
 
     def chain() -> None:
         x = one

@@ -1,12 +1,12 @@
 """Time to quality: the CPU time in which one recipe reaches the scores of another."""
 
 import argparse
-import resource
 import subprocess
 from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
 
+from launchers.bench.ratio import cpu_seconds
 from pvvae.errors import ConfigError
 from pvvae.launch import python_module
 
@@ -119,7 +119,7 @@ def _trained(path: Path, folder: Path) -> float:
 
     cost, finished = folder / COST, folder / "finished.json"
     seconds: float = read_object(cost)["cpu_seconds"] if cost.exists() else 0.0
-    step, began = NewestMetrics.read(folder).step, _children_cpu()
+    step, began = NewestMetrics.read(folder).step, cpu_seconds()
     # A finished run is started too: that refuses a config which has changed since.
     with subprocess.Popen([*python_module("launchers"), "train", "--processes", "1", path]) as job:
         try:
@@ -128,7 +128,7 @@ def _trained(path: Path, folder: Path) -> float:
             job.wait()  # after Ctrl-C it saves first
             newest = NewestMetrics.read(folder)
             if newest.lines and (newest.step != step or not cost.exists()):
-                seconds += _children_cpu() - began
+                seconds += cpu_seconds() - began
                 write_json(cost, {"cpu_seconds": seconds})
     if job.returncode or not finished.exists():
         raise ConfigError(f"{path}: training did not finish; see above, then repeat the command")
@@ -160,8 +160,3 @@ def _continued(folder: Path, evaluation: Path) -> dict[str, Any]:
             "evaluate_continuation whose clips move"
         )
     return {key: metrics[key]["value"] for key in ("motion_explained", "fvd", "decoded_frozen_fvd")}
-
-
-def _children_cpu() -> float:
-    usage = resource.getrusage(resource.RUSAGE_CHILDREN)
-    return usage.ru_utime + usage.ru_stime

@@ -1,7 +1,6 @@
 """Start-up time of ``pvvae train``, compared with creating a bare DeepSpeed engine."""
 
 import argparse
-import resource
 import subprocess
 import sys
 import tempfile
@@ -11,7 +10,9 @@ from pathlib import Path
 from typing import Any
 
 from launchers.arguments import add_blocks
+from launchers.bench.ratio import Ratio, cpu_seconds
 from pvvae.errors import ConfigError
+from pvvae.evaluate.timing.rounds import interleaved
 from pvvae.launch import python_module
 
 HELP = "the start of pvvae train beside that of a bare DeepSpeed engine"
@@ -49,7 +50,6 @@ def declare(parser: argparse.ArgumentParser) -> None:
 
 def run(arguments: argparse.Namespace) -> dict[str, Any]:
     """Time both programs in turn."""
-    from launchers.bench.ratio import Ratio, in_turn
     from launchers.bench.training.toy_data import make_shards
     from pvvae.config.codec import SHIPPED_CONFIGS
 
@@ -69,7 +69,7 @@ def run(arguments: argparse.Namespace) -> dict[str, Any]:
             "train": lambda: _timed([*train, f"run={tempfile.mkdtemp(dir=folder)}"]),
             "bare": lambda: _timed([sys.executable, "-c", BARE]),
         }
-        laps = in_turn(ways, arguments.blocks)
+        laps = interleaved(ways, warmup=1, rounds=arguments.blocks)
     ours, bare = ([cpu for _, cpu in laps[name]] for name in ways)
     ratio = Ratio.of(ours, bare, block=1)
     return {"ratios": {"train/bare": ratio.value}, "cpu": ratio.data()}
@@ -87,14 +87,9 @@ def table(result: Mapping[str, Any]) -> str:
 
 def _timed(command: Sequence[str]) -> tuple[float, float]:
     """Wall-clock and CPU seconds of a program and its children."""
-    began, before = time.perf_counter(), _children_cpu()
+    began, before = time.perf_counter(), cpu_seconds()
     done = subprocess.run(command, capture_output=True, text=True, check=False)
     if done.returncode:
         last = done.stderr.strip().rpartition("\n")[2]
         raise ConfigError(f"bench startup: a program ended with status {done.returncode}: {last}")
-    return time.perf_counter() - began, _children_cpu() - before
-
-
-def _children_cpu() -> float:
-    usage = resource.getrusage(resource.RUSAGE_CHILDREN)
-    return usage.ru_utime + usage.ru_stime
+    return time.perf_counter() - began, cpu_seconds() - before
