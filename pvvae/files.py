@@ -216,3 +216,9 @@ def is_on(file_system: str, path: Path | int) -> bool:
             if mount.fstype == file_system and os.stat(mount.mountpoint).st_dev == device:
                 return True
     return False
+
+
+def default_cache() -> Path:
+    """The user's cache: ``$PVVAE_CACHE``, else ``~/.cache/pvvae``. It is not created here."""
+    named = os.environ.get("PVVAE_CACHE")
+    return Path(named) if named else Path.home() / ".cache" / "pvvae"

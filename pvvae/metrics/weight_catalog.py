@@ -10,6 +10,7 @@ from pathlib import Path
 
 from pvvae.addresses import is_remote
 from pvvae.errors import ConfigError
+from pvvae.files import default_cache as default_cache
 
 HUB = "https://huggingface.co"
 TORCHVISION = "https://download.pytorch.org/models"
@@ -158,12 +159,6 @@ class Download:
         if not path.is_file():
             raise ConfigError(f"{path}: no such file; fetch {self.name} with '{self.command}'")
         return path
-
-
-def default_cache() -> Path:
-    """Folder of converted weights: ``$PVVAE_CACHE``, else ``~/.cache/pvvae``. Not created here."""
-    named = os.environ.get("PVVAE_CACHE")
-    return Path(named) if named else Path.home() / ".cache" / "pvvae"
 
 
 def named_folder() -> Path | None:

@@ -1,7 +1,8 @@
 """Finding the files that a run refers to, and the digests that identify them by content.
 
 Checkpoints, packed shards and latents are known by their manifest or index. Other files are known
-by their names, their sizes and a bounded sample of their bytes. A copy has the same digest.
+by their names and sizes, and by all bytes of weights or a bounded sample of anything else. A copy
+has the same digest.
 """
 
 import functools
@@ -9,6 +10,7 @@ import hashlib
 import json
 import os
 import re
+import time
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
@@ -17,8 +19,9 @@ from typing import Any
 
 from pvvae import formats
 from pvvae.addresses import is_remote
-from pvvae.config.reading import expected_form, parse_yaml, read_object, read_text
+from pvvae.config.reading import expected_form, file_digest, parse_yaml, read_object, read_text
 from pvvae.errors import ConfigError
+from pvvae.files import default_cache, write_json
 from pvvae.run.completeness import FINISHED, lost_file
 from pvvae.run.completeness import NOTES as RUN_NOTES
 from pvvae.run.data_seen import digest_of_index, index_digest
@@ -127,12 +130,15 @@ INPUTS = "inputs.json"
 """In a run folder: the fingerprint of each input, by the key that names it."""
 BOXES = Path(__file__).parents[1] / "pretrained" / "models"
 SAMPLED, BLOCK = 2**23, 2**12
-"""The bytes that are read of one input, and the size of each block. Ours: this takes milliseconds,
-and samples a file of weights so densely that training any part of the network changes a block."""
-SAMPLING: Mapping[str, Any] = {"links": True, "fewest": 3}
-"""Whether links to folders are followed, and the least number of blocks that are read of each file:
-its first, middle and last. Samples all have the same size, and continuations of the same clips also
-begin alike."""
+"""The bytes that are read of one input, and the size of each block. Ours: it takes milliseconds."""
+WEIGHTS = (".safetensors", ".pt", ".pth", ".pt2", ".bin", ".ckpt", ".pkl", ".onnx", ".h5")
+SAMPLING: Mapping[str, Any] = {"links": True, "fewest": 3, "whole": WEIGHTS}
+"""Whether links to folders are followed, the least number of blocks that are read of each file, and
+the endings of those that are read whole. The three blocks are the first, middle and last: samples
+all have the same size, and continuations of the same clips also begin alike."""
+SETTLED = 2.0
+"""Seconds after a file's last change before its digest is cached. Ours: some file systems give two
+changes within a second the same time."""
 NOTES = (".json", ".jsonl", ".txt", ".md", ".yaml", ".csv", ".html", ".log", ".samples", ".details")
 """Endings of files that may come and go beside clips or weights without changing them."""
 SETTINGS = ("config.json", "latte.json")
@@ -241,7 +247,7 @@ def _of_results(run: Path) -> Fingerprint:
     return Fingerprint(digest_of([one and one.digest for one in found]))
 
 
-def _of_files(path: Path, *, links: bool, fewest: int) -> Fingerprint | None:
+def _of_files(path: Path, *, links: bool, fewest: int, whole: Sequence[str]) -> Fingerprint | None:
     files = [path] if path.is_file() else sorted(_files(path, links=links))
     if not files:
         return None
@@ -252,11 +258,27 @@ def _of_files(path: Path, *, links: bool, fewest: int) -> Fingerprint | None:
         offsets: Sequence[int] = (0, size // 2, max(0, size - BLOCK))
         if blocks >= fewest:
             offsets = range(0, size, max(BLOCK, -(-size // blocks))) if blocks else ()
-        if offsets:
+        if file.suffix.lower() in whole and len(offsets) * BLOCK < size:
+            digest.update(_whole_digest(file).encode())
+        elif offsets:
             with file.open("rb") as opened:
                 for offset in offsets:
                     digest.update(os.pread(opened.fileno(), BLOCK, offset))
     return Fingerprint(digest.hexdigest())
+
+
+def _whole_digest(file: Path) -> str:
+    """The sha256 of a file, which the user's cache keeps while its size and its times stay."""
+    facts = file.stat()
+    state = [file.resolve(), facts.st_size, facts.st_mtime_ns, facts.st_ctime_ns]
+    note = default_cache() / "digests" / f"{digest_of(state)}.json"
+    with suppress(ConfigError, OSError, KeyError):  # absent or damaged
+        return str(read_object(note)["sha256"])
+    is_settled, found = time.time() - facts.st_ctime > SETTLED, file_digest(file)
+    if is_settled:
+        with suppress(ConfigError, OSError):  # a cache that cannot be written only costs time
+            write_json(note, {"sha256": found}, shared=True)
+    return found
 
 
 def _files(folder: Path, *, links: bool) -> Iterator[Path]:

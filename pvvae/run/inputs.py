@@ -183,9 +183,10 @@ def in_words(changes: list[Change]) -> str:
 
 
 def _fingerprint(one: NamedInput, *, then: Fingerprint | None = None) -> Fingerprint | None:
-    """The input's current fingerprint, or ``then`` if that matches by the former sampling."""
+    """The input's current fingerprint, or ``then`` if that matches by a former sampling."""
     name, encoder = one.name, one.holds == "encoder"
     now = fingerprint(name, encoder=encoder)
     if None not in (then, now) and now != then:
-        return then if fingerprint(name, encoder=encoder, sampling=former.SAMPLING) == then else now
+        earlier = (fingerprint(name, encoder=encoder, sampling=one) for one in former.SAMPLINGS)
+        return then if then in earlier else now
     return now

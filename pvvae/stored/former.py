@@ -6,9 +6,9 @@ not find it with today's values tries these.
 
 import re
 
-SAMPLING = {"links": False, "fewest": 0}
-"""How 0.3.0 sampled files for a fingerprint: it did not follow links to folders, and read less of
-many files."""
+SAMPLINGS = ({"links": True, "fewest": 3, "whole": ()}, {"links": False, "fewest": 0, "whole": ()})
+"""How 0.9.0 and 0.3.0 sampled files for a fingerprint. Neither read weights whole, and 0.3.0 did
+not follow links to folders, and read less of many files."""
 PICTURES = {"exact_colours": False, "composite": False}
 """How 0.1.0 read the pictures of scenes: frames by swscale's defaults, about a level darker, and
 only the common kinds of image, without their alpha."""

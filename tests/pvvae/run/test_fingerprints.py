@@ -1,4 +1,4 @@
-"""A fingerprint follows the content, and reads a bounded part of it."""
+"""A fingerprint follows the content, and reads a bounded part of all but weights."""
 
 import hashlib
 import os
@@ -17,14 +17,38 @@ def test_a_large_file_is_sampled_throughout(tmp_path, monkeypatch):
     monkeypatch.setattr(fingerprints, "SAMPLED", 2**17)
     read, pread = [], os.pread
     monkeypatch.setattr(os, "pread", lambda *args: read.append(args[1]) or pread(*args))
-    path, content = tmp_path / "vae.safetensors", np.zeros(2**22, np.uint8)
+    path, content = tmp_path / "clip.npy", np.zeros(2**22, np.uint8)
     content.tofile(path)
     before = fingerprint(str(path))
     assert sum(read) <= 2**17
-    assert fingerprint(str(shutil.copy(path, tmp_path / "copy.safetensors"))) == before
-    content[2**21 + 5000 : 2**21 + 2**18] = 1  # as training a part of the network does
+    assert fingerprint(str(shutil.copy(path, tmp_path / "copy.npy"))) == before
+    content[2**21 + 5000 : 2**21 + 2**18] = 1
     content.tofile(path)
     assert fingerprint(str(path)) != before
+
+
+def test_every_byte_of_weights_counts_and_is_read_once(tmp_path, monkeypatch):
+    monkeypatch.setenv("PVVAE_CACHE", str(tmp_path / "cache"))
+    monkeypatch.setattr(fingerprints, "SAMPLED", 2**15)
+    monkeypatch.setattr(fingerprints, "SETTLED", -1.0, raising=False)
+    (path := tmp_path / "vae.safetensors").write_bytes(bytes(2**20))
+    before = fingerprint(str(path))
+    with monkeypatch.context() as patch:
+        patch.setattr(fingerprints, "file_digest", None, raising=False)
+        assert fingerprint(str(path)) == before
+    path.write_bytes(bytes(5000) + b"x" + bytes(2**20 - 5001))
+    os.utime(path, (1, 1))
+    assert fingerprint(str(path)) not in (None, before)
+
+
+def test_a_sample_of_weights_that_release_0_9_recorded_still_stands_for_them(tmp_path, monkeypatch):
+    monkeypatch.setattr(fingerprints, "SAMPLED", 2**15)
+    (path := tmp_path / "vae.safetensors").write_bytes(bytes(2**20))
+    digest = hashlib.sha256(f".\0{2**20}\0".encode() + bytes(2**15)).hexdigest()
+    write_json(tmp_path / INPUTS, {"inputs": {"vae": {"digest": digest, "step": None}}})
+    assert changed_inputs(tmp_path, {"vae": str(path)}) == []
+    path.write_bytes(b"x" * 2**20)
+    assert len(changed_inputs(tmp_path, {"vae": str(path)})) == 1
 
 
 def test_foreign_shards_change_with_their_tars_but_not_with_our_index(tmp_path):
