@@ -45,8 +45,9 @@ def open_model(
         )
         facts = known.latents
         if latents is None and known.lost_source:
+            if measure:  # other models may rely on the statistics of that source
+                raise ConfigError(lost_statistics(path, known))
             warnings.warn(lost_statistics(path, known), stacklevel=3)
-            measure = False  # other models may rely on the statistics of that source
     if latents is not None:
         facts = channel_facts(Path(latents), vae=vae, run=path)
     elif holds_runs(folder := model_folder(source)) and (own := latents_in(folder)):

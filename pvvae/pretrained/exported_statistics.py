@@ -81,7 +81,11 @@ def channel_facts(latents: Path, *, vae: PredictiveVAE, run: Path) -> ChannelFac
 
 
 def measured_facts(run: Path, vae: PredictiveVAE) -> ChannelFacts | None:
-    """Measure the channels on some of a run's training clips; None if those cannot be read."""
+    """Measure the channels on some of a run's training clips; None if it names none.
+
+    Raises:
+        ConfigError: if they cannot be read.
+    """
     data = read_config(run_of(run)).get("data") or {}
     if not (data.get("train") and data.get("buckets")):
         return None
@@ -105,8 +109,12 @@ def measured_facts(run: Path, vae: PredictiveVAE) -> ChannelFacts | None:
                 posterior = backbone.encode(to_pixels(clip.frames).to(device))
                 parts.append(ChannelStatistics.of(posterior.mean.cpu(), posterior.logvar.cpu()))
                 bar.update()
-    except ConfigError:
-        return None
+    except ConfigError as error:
+        raise ConfigError(
+            f"{run}: its latent statistics cannot be measured on its training clips ({error}); put "
+            "those back, pass a run of extract_latents on other clips as --latents, or export the "
+            "weights alone with --format safetensors"
+        ) from None
     finally:
         backbone.cpu()
     total = sum(parts[1:], parts[0])
@@ -124,15 +132,16 @@ def _same_encoder(one: PredictiveVAE, two: PredictiveVAE) -> bool:
 
 def export_backbone(
     run: Path, folder: Path, *, step: int | None = None, latents: Path | None = None
-) -> tuple[int, ChannelFacts | None]:
-    """Write a run's backbone in its original project's format; return its step and statistics.
+) -> int:
+    """Write a run's backbone in its original project's format; return its step.
 
     A run of decoder_finetune leaves the encoder as it was, so its latents keep the mean and
     deviation that the folder in ``init`` had for them. ``latents``, a run of extract_latents,
     supplies measured ones instead. Without either, they are measured on its training clips.
 
     Raises:
-        ConfigError: if its kind of backbone has no format but ours, or ``folder`` is no folder.
+        ConfigError: if its kind of backbone has no format but ours, ``folder`` is no folder, or the
+            statistics are unknown and cannot be measured.
     """
     backbone, _ = vae_config(run)
     found = checkpoint_of(run, step)
@@ -160,4 +169,4 @@ def export_backbone(
     for path in folder.iterdir():
         if path.is_file():
             apply_umask(path)
-    return found.step, facts
+    return found.step

@@ -79,7 +79,13 @@ def test_a_trained_encoder_needs_measured_ones(capsys):
     variance = z.mean.var((0, 2, 3, 4), correction=0) + z.logvar.exp().mean((0, 2, 3, 4))
     assert mean == pytest.approx(z.mean.mean((0, 2, 3, 4)).tolist(), abs=1e-5)
     assert std == pytest.approx(variance.sqrt().tolist(), abs=1e-5)
-    assert "latents_std is 1" not in capsys.readouterr().err
+    Path("data").rename("away")
+    for form in ("diffusers", "pretrained"):
+        assert cli.main(["export", "runs/second", "refused", "--format", form]) == 2
+        assert "cannot be measured on its training clips" in capsys.readouterr().err
+        assert not Path("refused/config.json").exists()
+    assert cli.main(["export", "runs/second", "weights.safetensors"]) == 0
+    Path("away").rename("data")
     Path("latents.yaml").write_text(
         "{stage: extract_latents, run: latents, vae: runs/second, train: data/held_out, "
         "held_out: null, frames: 5, height: 16, width: 16}"
@@ -97,8 +103,9 @@ def test_runs_without_a_record_follow_init_or_say_what_is_missing(monkeypatch, c
     monkeypatch.chdir("runs")
     assert exported("second") == (MEAN, STD)
     shutil.rmtree("../vae")
-    assert cli.main(["export", "second", "refused", "--format", "diffusers"]) == 2
-    assert "came from vae, which is gone" in capsys.readouterr().err
+    for form in ("diffusers", "pretrained"):
+        assert cli.main(["export", "second", "refused", "--format", form]) == 2
+        assert "came from vae, which is gone" in capsys.readouterr().err
     with pytest.warns(UserWarning, match="latents_mean and latents_std are unknown"):
         Autoencoder.from_run("second")
 

@@ -43,7 +43,7 @@ standalone    the same folder with the network's code, for those who have diffus
               AutoModel.from_pretrained(OUT, trust_remote_code=True)
 diffusers     a folder for diffusers' own class, for Wan's VAEs. If only the decoder was trained,
               it replaces the VAE in a pipeline. Otherwise the latents have changed: latents_mean
-              and latents_std are then 0 and 1, unless --latents gives measured ones.
+              and latents_std are then measured on its training clips, or taken from --latents.
               Of a generator, a pipeline with its VAE, for pvvae.diffusers.PVPipeline
 wan           one .safetensors (ComfyUI) or .pth (Wan's repository) file, for Wan's VAEs
 torch-export  a folder with encoder and decoder as graphs of fixed shapes, which run without this
@@ -391,16 +391,10 @@ def _backbone(arguments: argparse.Namespace) -> int:
     """Write a folder for the class that diffusers has for this backbone."""
     from pvvae.pretrained.exported_statistics import export_backbone
 
-    step, statistics = export_backbone(
+    step = export_backbone(
         arguments.run, arguments.out, step=arguments.step, latents=arguments.latents
     )
     print(f"{arguments.out}: backbone of {arguments.run} after {step} steps, without its pad")
-    if statistics is None:
-        print(
-            f"pvvae: {arguments.out}: latents_mean is 0 and latents_std is 1, because its "
-            "training clips cannot be read; run stage extract_latents and pass it as --latents",
-            file=sys.stderr,
-        )
     arguments.made = "{out}, for pipelines of diffusers"
     return 0
 
