@@ -23,7 +23,7 @@ from launchers.tables.plan import (
     TableConfig,
     TablePlan,
     Vae,
-    check_folders,
+    check_names,
     open_subject,
 )
 from pvvae import config as codec
@@ -214,7 +214,7 @@ class GenerationTable(TableConfig):
     def __post_init__(self) -> None:
         if not self.subjects or not self.data:
             raise ConfigError("a table needs at least one subject and one entry of data")
-        check_folders([(subject.name, subject.folder) for subject in self.subjects])
+        check_names(self.subjects)
         shown = () if self.figure is None else self.figure.samples
         if shown and max(shown) >= self.num:
             raise ConfigError(f"figure.samples: {max(shown)} is not among {self.num} samples")
@@ -247,7 +247,7 @@ def plan(config: GenerationTable, *, processes: int | None, whole: bool = False)
     _check_c3d(config.evaluation)
     for subject in config.subjects:
         opened = open_subject(subject, made=bool(subject.made_by), whole=whole)
-        own = folder / subject.folder
+        own = folder / subject.folder_among(config.subjects)
         runs, made = {}, {}
         with _at(subject):
             commands += making(subject.vae, subject.made_by, clips=clips, processes=processes)
@@ -291,7 +291,7 @@ def _samples(
     if data in subject.samples:
         return _run(subject, subject.samples[data], "samples", "pvvae train of stage generate"), []
     learn, commands = config.data[data].learn, list[Command]()
-    own = Path(config.folder) / subject.folder / data
+    own = Path(config.folder) / subject.folder_among(config.subjects) / data
     if data in subject.latte:
         latte = _run(subject, subject.latte[data], "latte", "pvvae train of stage latte")
         if not opened.quality:

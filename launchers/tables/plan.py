@@ -15,7 +15,7 @@ from pvvae.addresses import is_remote
 from pvvae.data.shards.tars import shard_files
 from pvvae.errors import ConfigError
 from pvvae.report.tables.paper import Kind
-from pvvae.run.fingerprints import NAMED
+from pvvae.run.fingerprints import NAMED, digest_of
 from pvvae.run.folder import is_run, run_of
 
 # --- The VAEs to compare
@@ -38,9 +38,14 @@ class SubjectEntry:
     config: str | None = None
     """A YAML with ``vae``, such as those of configs/peers."""
 
+    def folder_among(self, subjects: Sequence[SubjectEntry]) -> str:
+        """The row's name, made safe for a folder. A digest follows if an earlier row has that."""
+        first = next(one for one in subjects if one._plain_name == self._plain_name)
+        is_first = first.name == self.name
+        return self._plain_name if is_first else f"{self._plain_name}_{digest_of(self.name)[:8]}"
+
     @property
-    def folder(self) -> str:
-        """The row's name, made safe for a folder."""
+    def _plain_name(self) -> str:
         return re.sub(r"[^a-z0-9.+*-]+", "_", self.name.lower()).replace("*", "-star").strip("_")
 
 
@@ -288,20 +293,8 @@ class TablePlan:
         return self.folder / "index.html"
 
 
-def check_folders(names: Sequence[tuple[str, str]]) -> None:
-    """Refuse subjects whose runs would lie in one folder.
-
-    Args:
-        names: each subject's name and folder.
-
-    Raises:
-        ConfigError: naming the two subjects that would share a folder.
-    """
-    seen: dict[str, str] = {}
-    for name, folder in names:
-        if folder in seen:
-            raise ConfigError(
-                f"subjects: {seen[folder]!r} and {name!r} would share the folder {folder}; "
-                "rename one of them"
-            )
-        seen[folder] = name
+def check_names(subjects: Sequence[SubjectEntry]) -> None:
+    """Raise a ConfigError if two subjects have one name."""
+    names = [subject.name for subject in subjects]
+    if twice := [name for name in names if names.count(name) > 1]:
+        raise ConfigError(f"subjects: {twice[0]!r} is listed twice; rename one of them")

@@ -14,7 +14,7 @@ from launchers.tables.plan import (
     RebuildingSubject,
     TableConfig,
     TablePlan,
-    check_folders,
+    check_names,
     open_subject,
 )
 from pvvae.errors import ConfigError
@@ -42,7 +42,7 @@ class ReconstructionTable(TableConfig):
     def __post_init__(self) -> None:
         if not self.subjects or not self.sizes:
             raise ConfigError("a table needs one of subjects and of sizes at least")
-        check_folders([(subject.name, subject.folder) for subject in self.subjects])
+        check_names(self.subjects)
         if self.figure is not None:
             check_inside(
                 self.figure.crops,
@@ -72,7 +72,8 @@ def plan(config: ReconstructionTable, *, processes: int | None, whole: bool = Fa
     timed: list[Command] = []
     rows = []
     for subject in config.subjects:
-        opened, own = open_subject(subject, whole=whole), folder / subject.folder
+        own = folder / subject.folder_among(config.subjects)
+        opened = open_subject(subject, whole=whole)
         runs = {}
         if opened.quality:
             for size in config.sizes:

@@ -152,24 +152,22 @@ def arm_name(arm: Arm) -> str:
 
 
 def file_name(arm: Arm, seed: int) -> str:
-    """Name of the file with the outcome of an arm and a seed."""
-    return f"{distinct_name(arm_name(arm))}_seed{seed}.json"
+    """Name of the file with the outcome of an arm and a seed, unless another arm has it."""
+    return f"{plain_name(arm_name(arm))}_seed{seed}.json"
 
 
 def distinct_name(text: str) -> str:
-    """:func:`plain_name`, with a digest after it if that drops more than punctuation."""
-    if re.fullmatch(r"[\w\s.,:;=()+%/*-]*", text, re.ASCII):
-        return plain_name(text)
+    """:func:`plain_name` with a digest after it, which tells apart texts of one plain name."""
     digest = hashlib.sha256(text.encode(errors="backslashreplace")).hexdigest()
     return f"{plain_name(text)}-{digest[:8]}"
 
 
 def outcome_path(folder: Path, arm: Arm, seed: int) -> Path:
-    """The file of an outcome. One that is stored under its plain name stays there."""
-    plain = folder / OUTCOMES / f"{plain_name(arm_name(arm))}_seed{seed}.json"
-    path = plain.with_name(file_name(arm, seed))
-    is_stored = path != plain and plain.is_file()
-    return plain if is_stored and arm_name(read_outcome(plain).arm) == arm_name(arm) else path
+    """The file of an outcome. Of arms with one plain name, the first to be stored gets that."""
+    plain = folder / OUTCOMES / file_name(arm, seed)
+    distinct = plain.with_name(f"{distinct_name(arm_name(arm))}_seed{seed}.json")
+    is_taken = plain.is_file() and arm_name(read_outcome(plain).arm) != arm_name(arm)
+    return distinct if is_taken or distinct.is_file() else plain
 
 
 def plain_name(text: str) -> str:

@@ -485,15 +485,18 @@ def _report(asked: StudyRequest, *, mark: bool = False, out: Path | None = None)
     from launchers.studies.show import TrainingFlops
     from pvvae.addresses import is_remote
     from pvvae.study.cells import cells_of, standing
-    from pvvae.study.outcomes import file_name, read_outcomes, write_outcome
+    from pvvae.study.outcomes import Outcome, arm_name, file_name, read_outcomes, write_outcome
     from pvvae.study.pages.page import answer_of, write_study_page
     from pvvae.study.runs.gathering import found_now
     from pvvae.study.scaling.stored_forecasts import store_forecasts
     from pvvae.study.spec.law_study import LawStudy
     from pvvae.toy.shapes import BALLS
 
+    def key(outcome: Outcome) -> tuple[str, str]:
+        return file_name(outcome.arm, outcome.seed), arm_name(outcome.arm)
+
     arithmetic = TrainingFlops(out or asked.folder, count_optimizer=asked.study.count_optimizer)
-    found = {file_name(one.arm, one.seed): one for one in read_outcomes(asked.folder)}
+    found = {key(one): one for one in read_outcomes(asked.folder)}
     # The configs follow from the videos, so without them nothing can be called stale.
     videos = str(asked.study.variables.get("videos") or "")
     is_local_path = videos not in ("", BALLS) and not is_remote(videos)
@@ -504,7 +507,7 @@ def _report(asked: StudyRequest, *, mark: bool = False, out: Path | None = None)
         outcome = found_now(asked.study, cell, asked.journal, flops=arithmetic.of)
         if outcome is None:
             continue
-        found[file_name(cell.arm, cell.seed)] = outcome
+        found[key(outcome)] = outcome
         if out is None and (mark or not outcome.stale):
             write_outcome(asked.folder, outcome)
     outcomes = [found[name] for name in sorted(found)]

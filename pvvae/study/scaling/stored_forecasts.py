@@ -16,7 +16,7 @@ from pvvae.config.reading import expected_form, read_object
 from pvvae.files import write_json
 from pvvae.study.answers.doubts import curve_doubt
 from pvvae.study.cells import Condition, cells_of
-from pvvae.study.outcomes import Outcome, plain_name
+from pvvae.study.outcomes import Outcome, distinct_name, plain_name
 from pvvae.study.scaling.joint_law import Estimate
 from pvvae.study.scaling.joint_law_analysis import plain_loss, stored_loss
 from pvvae.study.scaling.power_law import (
@@ -202,10 +202,18 @@ def store_forecasts(study: Study, outcomes: Sequence[Outcome]) -> list[Path]:
                 continue
             forecast = make_size_forecast(study, curve, rows, amount)
             if forecast and not (before and set(forecast.fitted) <= set(before.fitted)):
-                written.append(path := Path(study.folder) / forecast.file_name)
+                written.append(path := _path(Path(study.folder), forecast))
                 plain = asdict(forecast) | {"loss": plain_loss(forecast.loss)}
                 write_json(path, plain | formats.stamp(), shared=True)
     return written
+
+
+def _path(folder: Path, forecast: SizeForecast) -> Path:
+    """A forecast's file. Of curves with one plain name, the first to be stored gets that."""
+    plain = folder / forecast.file_name
+    distinct = plain.with_stem(f"{plain.stem}-{distinct_name(forecast.curve)}")
+    other = _read(plain) if plain.is_file() else None
+    return distinct if distinct.is_file() or (other and other.curve != forecast.curve) else plain
 
 
 def _has_open_runs(study: Study, outcomes: Sequence[Outcome]) -> bool:

@@ -28,7 +28,7 @@ from arch.ranges import Count, Number, Positive, Range, Seed
 from pvvae import config as codec
 from pvvae.config.layers import overlap
 from pvvae.errors import ConfigError, prefixed
-from pvvae.study.outcomes import Arm, arm_name, distinct_name
+from pvvae.study.outcomes import Arm, arm_name
 from pvvae.study.spec.entries import (
     FLOPS,
     RATE_OF,
@@ -479,24 +479,16 @@ def _check_answer(study: DeclaredStudy) -> None:
 
 
 def _check_cells(study: DeclaredStudy) -> None:
-    """Check that no two cells share an outcome file, and that ``paper`` names existing cells."""
+    """Check that no two cells have one name, and that ``paper`` names existing cells."""
     for number, cell in enumerate(study.cells):
         with prefixed(f"cells[{number}]"):
             study.arm(cell)
-    files: dict[str, str] = {}
-    for arm in study.arms:
-        name = arm_name(arm)
-        other = files.setdefault(distinct_name(name), name)
-        if other != name:
-            raise ConfigError(
-                f"rows {other!r} and {name!r} would share the file {distinct_name(name)}; rename a "
-                "value"
-            )
-    if len(files) < len(study.arms):
+    names = dict.fromkeys(map(arm_name, study.arms))
+    if len(names) < len(study.arms):
         raise ConfigError("cells: a row is listed twice")
     for name in study.paper:
         with prefixed("paper"):
-            known(name, files.values(), "row")
+            known(name, names, "row")
 
 
 # --- Reading

@@ -404,3 +404,13 @@ def test_a_copy_of_its_outcomes_gives_the_report(ask, runs, path, tmp_path, caps
     capsys.readouterr()
     assert cli.main(["study", str(copy), "--report"]) == 0
     assert "4 of 4 runs" in (copy / "study.md").read_text()
+
+
+def test_rows_that_differ_only_in_case_or_spaces_are_kept_apart(ask, runs, plain, path):
+    names = ["a b", "a_b", "A B"]
+    plain["factors"] = {"row": {name: {"vae": {"steps": 3 + i}} for i, name in enumerate(names)}}
+    plain["claims"] = []
+    asked = ask()
+    assert cli.main(["study", str(path)]) == 0
+    assert sorted(one.arm["row"] for one in read_outcomes(asked.folder)) == sorted(2 * names)
+    assert "6 of 6 runs" in (asked.folder / "study.md").read_text()

@@ -6,6 +6,7 @@ import pytest
 
 from launchers import cli
 from launchers.tables.make import read_table
+from launchers.tables.plan import SubjectEntry
 from pvvae.config.codec import SHIPPED_CONFIGS
 from pvvae.errors import ConfigError
 from tests.launchers.tables.conftest import RECONSTRUCTION
@@ -122,8 +123,8 @@ def test_packaged_clips_stand_in_for_data_that_are_not_here_and_the_title_says_s
         ),
         ({"subjects": [{"name": "A"}]}, "A: must have either the key vae or the key config"),
         (
-            {"subjects": [{"name": "A b", "vae": "cnn"}, {"name": "a_b", "vae": "cnn"}]},
-            "subjects: 'A b' and 'a_b' would share the folder a_b",
+            {"subjects": [{"name": "A b", "vae": "cnn"}, {"name": "A b", "vae": "cnn"}]},
+            "subjects: 'A b' is listed twice",
         ),
         ({"figure": {"clips": ["texts"]}}, "figure.clips: a clip must be a number or 'text'"),
         (
@@ -162,3 +163,9 @@ def test_misspelt_clips_are_refused(table):
     path = table(RECONSTRUCTION, clips="data/kinetix")
     with pytest.raises(ConfigError, match="data/kinetix: no such folder of clips"):
         read_table("reconstruction", path, [], processes=None)
+
+
+def test_subjects_with_similar_names_have_their_own_folders() -> None:
+    subjects = [SubjectEntry(name=name) for name in ("A b", "a_b", "小", "大")]
+    folders = [subject.folder_among(subjects) for subject in subjects]
+    assert folders[0] == "a_b" and len(set(folders)) == 4

@@ -11,6 +11,7 @@ from pvvae.study.outcomes import (
     file_name,
     is_complete,
     mark_complete,
+    outcome_path,
     read_outcomes,
     write_outcome,
 )
@@ -70,10 +71,13 @@ def test_a_command_that_has_lost_a_file_is_not_complete(tmp_path):
 
 
 def test_rows_whose_names_differ_only_in_dropped_letters_have_their_own_files(tmp_path):
-    names = ["小", "大", "a & b", "a_b"]
+    names = ["小", "大", "a & b", "a_b", "a b", "A", "a"]
     for name in names:
         write_outcome(tmp_path, Outcome(arm={"row": name}, seed=0, values={}))
     assert sorted(one.arm["row"] for one in read_outcomes(tmp_path)) == sorted(names)
     small = Outcome(arm={"row": "小"}, seed=0, values={"psnr": 1.0})
-    stored = write_outcome(tmp_path, small).rename(tmp_path / "outcomes/cell_seed0.json")
-    assert write_outcome(tmp_path, small) == stored and len(read_outcomes(tmp_path)) == 4
+    assert write_outcome(tmp_path, small).name == "cell_seed0.json"
+    large = write_outcome(tmp_path, Outcome(arm={"row": "大"}, seed=0, values={"psnr": 2.0}))
+    (tmp_path / "outcomes/cell_seed0.json").unlink()
+    assert outcome_path(tmp_path, {"row": "大"}, 0) == large
+    assert len(read_outcomes(tmp_path)) == len(names) - 1
