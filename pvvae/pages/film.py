@@ -78,6 +78,16 @@ def video_uri(frames: Frames) -> str:
     return _uri("video/mp4", file.getvalue())
 
 
+def video(frames: Frames, *, title: str = "") -> str:
+    """An element that plays a clip (T, H, W, 3) in a loop."""
+    height, width = frames.shape[1:3]
+    named = title and f'title="{escape(title)}" '
+    return (
+        f'<video src="{video_uri(frames)}" width="{width}" height="{height}" {named}'
+        "autoplay loop muted playsinline></video>"
+    )
+
+
 SHEET_SIDE = 256
 """The largest height of a clip in the player; taller clips are subsampled. Ours."""
 WEBP_SIDE = 16383

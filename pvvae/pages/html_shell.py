@@ -1,11 +1,14 @@
 """The frame of every HTML page: one file without external resources."""
 
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from html import escape
 from pathlib import Path
 
 from pvvae.errors import without_passwords
+from pvvae.files import write_text
+
+PAGE = "index.html"
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -62,3 +65,33 @@ def _section(section: Section) -> str:
     under = f'<p class="under">{escape(section.lead)}</p>' if section.lead else ""
     head = f"<h2>{escape(section.head)}</h2>"
     return f'<section id="{section.key}">{head}{under}{section.body}</section>'
+
+
+def write_index(out: Path, sections: Sequence[Section], *, lead: str, **titles: str) -> Path:
+    """Write the page of a folder, with the HTML ``lead`` below the ``titles`` of :func:`shell`."""
+    write_text(out / PAGE, shell(sections, header=f'<div class="lead">{lead}</div>', **titles))
+    return out / PAGE
+
+
+def wide_table(head: str, rows: Iterable[str], *, look: str = "") -> str:
+    """A table that scrolls sideways, from the cells of its head and its rows."""
+    classes = look and f' class="{look}"'
+    return (
+        f'<div class="wide"><table{classes}><thead><tr>{head}</tr></thead>'
+        f"<tbody>{''.join(rows)}</tbody></table></div>"
+    )
+
+
+def tags(tag: str, contents: Iterable[str]) -> str:
+    """One element for each piece of HTML."""
+    return "".join(f"<{tag}>{content}</{tag}>" for content in contents)
+
+
+def plot_grid(plots: Iterable[tuple[str, str]], names: Iterable[str], look: str = "thirds") -> str:
+    """Plots with their titles, below a legend of the names that the colours stand for."""
+    legend = "".join(f'<span class="b{i % 6}">{escape(one)}</span>' for i, one in enumerate(names))
+    figures = "".join(
+        f'<figure class="plot"><figcaption>{escape(title)}</figcaption>{svg}</figure>'
+        for title, svg in plots
+    )
+    return f'<p class="legend">{legend}</p><div class="grid {look}">{figures}</div>'

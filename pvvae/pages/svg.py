@@ -3,12 +3,13 @@
 import io
 import re
 import textwrap
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager
 from html import escape, unescape
 from pathlib import Path
 from typing import Any
 
-from matplotlib import ticker
+from matplotlib import rc_context, ticker
 from matplotlib.backends.backend_svg import FigureCanvasSVG
 from matplotlib.figure import Figure
 
@@ -47,6 +48,13 @@ MARKS = {
 """The symbols of a legend."""
 ROW, LETTER = 11, 4.8
 """The height of a legend's row and the width of a letter in a wide font, in points."""
+
+
+@contextmanager
+def small_plot(name: str, *, height: float = 2.2) -> Iterator[Any]:
+    """The axes of a plot in the page's style. Give their figure to :func:`svg_of` in the block."""
+    with rc_context(STYLE | {"svg.hashsalt": name}):
+        yield Figure(figsize=(3.6, height), layout="constrained").add_subplot()
 
 
 def svg_of(figure: Figure, name: str) -> str:

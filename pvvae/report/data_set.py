@@ -25,7 +25,7 @@ from pvvae.data.video.flaws import flaw_lines, flaws_of
 from pvvae.errors import ConfigError
 from pvvae.files import write_text
 from pvvae.pages import film
-from pvvae.pages.html_shell import Section, shell
+from pvvae.pages.html_shell import Section, shell, tags, wide_table
 
 # --- Statistics
 
@@ -243,14 +243,9 @@ def bucket_table(
             drawn = one.bucket.weight / weights * folder.weight / shares
             found = members(index, one.bucket, stride=stride, fps=fps)
             cells = _cells(one, found, drawn=drawn, budget=budget)
-            body = "".join(f"<td>{escape(cell)}</td>" for cell in cells)
-            rows.append(f"<tr><th>{escape(name)}</th>{body}</tr>")
-    head = "".join(f"<th>{name}</th>" for name in BUCKET_HEADINGS)
-    return (
-        '<div class="wide"><table class="measured upright"><thead><tr>'
-        f"<th>clips (width x height)</th>{head}</tr></thead><tbody>{''.join(rows)}</tbody></table>"
-        "</div>"
-    )
+            rows.append(f"<tr><th>{escape(name)}</th>{tags('td', map(escape, cells))}</tr>")
+    head = tags("th", ["clips (width x height)", *BUCKET_HEADINGS])
+    return wide_table(head, rows, look="measured upright")
 
 
 def balance(own: float, *, one_bucket: float) -> str:
@@ -325,16 +320,13 @@ def write_page(
     first = parts[0]
     folders = folders or [(MoreData(train=first.index.where), first.index)]
     sections = [
-        section
-        for part in parts
-        for section in (
-            Section(
-                key=f"clips-{part.name}",
-                head=f"Clips: {part.name}",
-                body=_sheet(part.index),
-                lead="These are the middle frames of clips from all over the folder.",
-            ),
+        Section(
+            key=f"clips-{part.name}",
+            head=f"Clips: {part.name}",
+            body=_sheet(part.index),
+            lead="These are the middle frames of clips from all over the folder.",
         )
+        for part in parts
     ]
     sections += [
         Section(

@@ -16,7 +16,7 @@ from pvvae.evaluate.overfit.verdict import (
 )
 from pvvae.metrics.recall import Recall
 from pvvae.pages import film
-from pvvae.pages.html_shell import Section, shell
+from pvvae.pages.html_shell import Section, shell, wide_table
 
 STYLE = """<style>
 header { padding: 2rem 0 0; } #clips { padding-top: 1rem; }
@@ -117,7 +117,4 @@ def _table(outputs: Sequence[Output], controls: Sequence[Output]) -> str:
         f"<th>{kind.title()}<small>needs {least}</small></th>"
         for kind, least in zip(Recall._fields, NEEDED, strict=True)
     )
-    return (
-        f'<div class="wide"><table><thead><tr><th>Stage</th>{heads}<th>Clips</th></tr></thead>'
-        f"<tbody>{''.join(rows)}</tbody></table></div>"
-    )
+    return wide_table(f"<th>Stage</th>{heads}<th>Clips</th>", rows)

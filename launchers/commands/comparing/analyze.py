@@ -253,7 +253,8 @@ def _paths(arguments: argparse.Namespace) -> int:
 
 def _predictors(arguments: argparse.Namespace) -> int:
     from pvvae.lab.predictors.analysis import gather
-    from pvvae.lab.predictors.page import FILE, PAGE, predictors, text_table, write_page
+    from pvvae.lab.predictors.page import FILE, predictors, text_table, write_page
+    from pvvae.pages.html_shell import PAGE
 
     if arguments.out.is_file():
         raise ConfigError(f"--out: {arguments.out} is a file; name a folder")

@@ -74,6 +74,7 @@ def _predict(arguments: argparse.Namespace) -> int:
     from pvvae.autoencoder import Autoencoder
     from pvvae.data.video.timeline import read_timeline
     from pvvae.data.video.video import write_video
+    from pvvae.evaluate.futures import repeated
     from pvvae.pretrained.scored_runs import scored_vae
     from pvvae.pretrained.vae_source import peer_of
 
@@ -105,7 +106,7 @@ def _predict(arguments: argparse.Namespace) -> int:
         print(facts.untimed(arguments.video))
     for name, other in (
         ("prediction", predicted),
-        (f"repeating frame {arguments.observed}", _repeated(clip, arguments.observed)),
+        (f"repeating frame {arguments.observed}", repeated(clip, observed=arguments.observed)),
     ):
         print(f"MSE of {name}: {_error(other, clip, arguments.observed):.6f}")
     print(arguments.out)
@@ -174,15 +175,6 @@ def side_by_side(truth: Frames, predicted: Frames, *, observed: int) -> Frames:
     canvas[:observed, :bar] = OBSERVED
     canvas[observed:, :bar] = PREDICTED
     return canvas
-
-
-def _repeated(clip: Frames, observed: int) -> Frames:
-    """The baseline prediction: ``clip`` with its last observed frame repeated to the end."""
-    import numpy as np
-
-    return np.concatenate(
-        [clip[:observed], np.repeat(clip[observed - 1 : observed], len(clip) - observed, axis=0)]
-    )
 
 
 def _error(other: Frames, clip: Frames, observed: int) -> float:

@@ -75,17 +75,8 @@ def card(frames: Frames, labels: Sequence[str]) -> str:
     """A video with a word below each of its columns."""
     captions = "".join(f"<span>{escape(label)}</span>" for label in labels)
     return (
-        f'<figure class="card">{video(frames)}<figcaption class="row">{captions}</figcaption>'
+        f'<figure class="card">{film.video(frames)}<figcaption class="row">{captions}</figcaption>'
         "</figure>"
-    )
-
-
-def video(frames: Frames) -> str:
-    """The HTML element of a looping video."""
-    height, width = frames.shape[1:3]
-    return (
-        f'<video src="{film.video_uri(frames)}" width="{width}" height="{height}" '
-        "autoplay loop muted playsinline></video>"
     )
 
 
@@ -108,7 +99,7 @@ def painted(means: Sequence[np.ndarray], *, stride: tuple[int, int]) -> list[Fra
 def samples(made: Sequence[tuple[str, Frames]]) -> str:
     """Generated clips with the class that each was asked for."""
     cells = [
-        f"<figure>{video(film.enlarged(frames))}<figcaption>{escape(label) or '&nbsp;'}"
+        f"<figure>{film.video(film.enlarged(frames))}<figcaption>{escape(label) or '&nbsp;'}"
         "</figcaption></figure>"
         for label, frames in made
     ]

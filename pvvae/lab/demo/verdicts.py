@@ -5,8 +5,6 @@ from dataclasses import dataclass, field
 from html import escape
 from statistics import fmean
 
-from matplotlib import rc_context
-from matplotlib.figure import Figure
 from matplotlib.ticker import MaxNLocator
 
 from pvvae.autoencoder.long_video import through
@@ -25,7 +23,8 @@ from pvvae.lab.scenes.held_out import Clip, horizon
 from pvvae.metrics.score_catalog import SCORES
 from pvvae.model import PredictiveVAE
 from pvvae.pages.film import clip_psnr
-from pvvae.pages.svg import INK, STYLE, scale, stand_in, svg_of
+from pvvae.pages.html_shell import plot_grid, tags, wide_table
+from pvvae.pages.svg import INK, scale, small_plot, stand_in, svg_of
 
 PSNR = SCORES["psnr"]
 MOVES, STILL, REAL = "what moves", "what stands still", "real video, every pixel"
@@ -125,16 +124,14 @@ def _tile(value: str, unit: str, words: str) -> str:
 
 def table(found: Verdicts) -> str:
     """A table of each predictor's error relative to repeating the last frame, with intervals."""
-    rows = []
-    for label in found.horizons[MOVES]:
-        if label == REPEATED:
-            continue
-        cells = "".join(f"<td>{_cell(of, label)}</td>" for of in found.horizons.values())
-        rows.append(f"<tr><th>{escape(label)}</th>{cells}</tr>")
-    heads = "".join(f"<th>{kind}</th>" for kind in found.horizons)
-    return (
-        '<div class="wide"><table><thead><tr><th>error against repeating the last frame</th>'
-        f"{heads}</tr></thead><tbody>{''.join(rows)}</tbody></table></div>"
+    rows = (
+        f"<tr><th>{escape(label)}</th>"
+        f"{tags('td', (_cell(of, label) for of in found.horizons.values()))}</tr>"
+        for label in found.horizons[MOVES]
+        if label != REPEATED
+    )
+    head = tags("th", ["error against repeating the last frame", *found.horizons])
+    return wide_table(head, rows) + (
         f'<p class="caption">Below zero is better than repeating; in brackets 95% intervals over '
         f"{found.scenes} scenes, {found.real} real clips of one video. What moves in real video is "
         "not known, so every pixel counts there.</p>"
@@ -167,15 +164,8 @@ def plots(found: Verdicts) -> str:
         curves = {label: of.by_frame for label, of in horizons.items()}
         name = f"horizon-{kind.replace(',', '').replace(' ', '-')}"
         plot = horizon_plot(curves, name=name, first=OBSERVED + 1)
-        figures.append(
-            f'<figure class="plot"><figcaption>Squared error, {kind}</figcaption>{plot}</figure>'
-        )
-    legend = "".join(
-        f'<span class="b{colour % 6}">{escape(label)}</span>'
-        for colour, label in enumerate(found.horizons[MOVES])
-    )
-    return (
-        f'<p class="legend">{legend}</p><div class="grid thirds">{"".join(figures)}</div>'
+        figures.append((f"Squared error, {kind}", plot))
+    return plot_grid(figures, found.horizons[MOVES]) + (
         f'<p class="caption">Means over pixels on [0, 1]; the encoder saw frames 1–{OBSERVED}. '
         f"“{EXTRAPOLATED.capitalize()}” is told the true motion of every pixel in the last frame "
         "seen, which whatever has to estimate it does not know.</p>"
@@ -184,9 +174,7 @@ def plots(found: Verdicts) -> str:
 
 def horizon_plot(curves: Mapping[str, Sequence[float]], *, name: str, first: int) -> str:
     """An SVG plot of per-frame errors that starts at frame ``first``, counted from 1."""
-    with rc_context(STYLE | {"svg.hashsalt": name}):
-        figure = Figure(figsize=(3.6, 2.2), layout="constrained")
-        axes = figure.add_subplot()
+    with small_plot(name) as axes:
         for colour, values in enumerate(curves.values()):
             frames = range(first, first + len(values))
             axes.plot(
@@ -196,4 +184,4 @@ def horizon_plot(curves: Mapping[str, Sequence[float]], *, name: str, first: int
         axes.xaxis.set_major_locator(MaxNLocator(5, integer=True))
         scale(axes, [value for values in curves.values() for value in values], log=False)
         axes.set_ylim(bottom=0)
-        return svg_of(figure, name)
+        return svg_of(axes.figure, name)

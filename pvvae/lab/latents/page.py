@@ -6,19 +6,16 @@ from pathlib import Path
 from typing import Any
 
 import numpy as np
-from matplotlib import rc_context
-from matplotlib.figure import Figure
 from matplotlib.ticker import MaxNLocator
 from tabulate import tabulate
 
-from pvvae.files import write_text
 from pvvae.lab.latents.analysis import AnalysedVAE
 from pvvae.lab.latents.catalog import ANALYSIS, GROUPS, ExplainedScore
 from pvvae.lab.latents.pictures import Picture, trajectory_plot
 from pvvae.metrics.results import Value
 from pvvae.pages import film
-from pvvae.pages.html_shell import Section, shell
-from pvvae.pages.svg import INK, STYLE, scale, stand_in, svg_of
+from pvvae.pages.html_shell import Section, plot_grid, wide_table, write_index
+from pvvae.pages.svg import INK, scale, small_plot, stand_in, svg_of
 
 # --- Notes on the statistics
 
@@ -81,11 +78,9 @@ def plots(facts: Facts) -> list[tuple[str, str]]:
 
 
 def _plot(name: str, draw: Callable[[Any, Facts], None], facts: Facts) -> str:
-    with rc_context(STYLE | {"svg.hashsalt": name}):
-        figure = Figure(figsize=(3.6, 2.2), layout="constrained")
-        axes = figure.add_subplot()
+    with small_plot(name) as axes:
         draw(axes, facts)
-        return svg_of(figure, name)
+        return svg_of(axes.figure, name)
 
 
 def _histogram(axes: Any, facts: Facts) -> None:
@@ -154,7 +149,6 @@ def _curves(axes: Any, curves: Sequence[Sequence[float]], *, first: int = 1) -> 
 
 # --- The page and the table
 
-PAGE = "index.html"
 ARROWS = {"higher": "↑", "lower": "↓", None: ""}
 
 
@@ -176,7 +170,6 @@ def write_page(
     Raises:
         ConfigError: if the disk is full or refuses.
     """
-    labels = [one.label for one in found]
     protocol = found[0].results.protocol
     clips = found[0].results.counts["clips"]
     lead = (
@@ -184,6 +177,8 @@ def write_page(
         "denoiser meets them: drawn from the posterior, every channel with mean 0 and deviation 1. "
         f"Motion is {escape(str(protocol['flow']))}."
     )
+    facts = {one.label: one.results.facts for one in found}
+    drawn = [*plots(facts), ("The first clip’s trajectory", trajectory_plot(found))]
     sections = [
         Section(
             key="colours",
@@ -201,17 +196,12 @@ def write_page(
             "in levels of 255.",
         ),
         Section(key="numbers", head="Numbers", body=_numbers(found)),
-        Section(key="curves", head="Curves", body=_plots(found)),
+        Section(key="curves", head="Curves", body=plot_grid(drawn, facts)),
     ]
-    text = shell(
-        sections,
-        title="latents",
-        over=", ".join(labels),
-        heading="What the latents look like",
-        header=f'<div class="lead"><p>{lead}</p></div>',
+    over, heading = ", ".join(facts), "What the latents look like"
+    return write_index(
+        out, sections, title="latents", over=over, heading=heading, lead=f"<p>{lead}</p>"
     )
-    write_text(out / PAGE, text)
-    return out / PAGE
 
 
 def text_table(found: Sequence[AnalysedVAE]) -> str:
@@ -239,15 +229,13 @@ def _cards(made: Sequence[Picture]) -> str:
     cards = []
     for picture in made:
         whole = picture.film
-        height, width = whole.shape[1:3]
         captions = "".join(f"<span>{escape(label)}</span>" for label in picture.columns)
         stills = "".join(
             f'<img src="{film.picture_uri(whole[still])}" alt="frame {still + 1}">'
             for still in picture.stills
         )
         cards.append(
-            f'<figure class="card"><video src="{film.video_uri(whole)}" width="{width}" '
-            f'height="{height}" autoplay loop muted playsinline></video>'
+            f'<figure class="card">{film.video(whole)}'
             f'<figcaption class="row">{captions}</figcaption>'
             f"<details><summary>{escape(picture.title)}, frames "
             f"{' and '.join(str(still + 1) for still in picture.stills)}</summary>"
@@ -268,9 +256,7 @@ def _numbers(found: Sequence[AnalysedVAE]) -> str:
             body.append(f'<tr><th class="name" colspan="{1 + len(found)}">{title}</th></tr>{rows}')
     notes = notes_on(found, named=lambda name: ANALYSIS[name].entry.label)
     listed = "".join(f"<li>{escape(line)}</li>" for line in notes)
-    return (
-        f'<div class="wide"><table><thead><tr><th></th>{head}</tr></thead>'
-        f"<tbody>{''.join(body)}</tbody></table></div>"
+    return wide_table(f"<th></th>{head}", body) + (
         '<p class="caption">In brackets 95% intervals over clips. An arrow says which way went '
         "with better samples over image tokenizers, or which way the paper’s latents went; whether "
         f'it holds for these is not known yet.</p><ul class="notes">{listed}</ul>'
@@ -292,15 +278,3 @@ def _row(name: str, score: ExplainedScore, found: Sequence[AnalysedVAE]) -> str:
 def _cell(value: Value | None, score: ExplainedScore) -> str:
     text, *rest = _plain(value, score).replace("-", "−").split(" (", 1)
     return text + (f' <small class="interval">({rest[0]}</small>' if rest else "")
-
-
-def _plots(found: Sequence[AnalysedVAE]) -> str:
-    facts: Mapping[str, Mapping[str, Any]] = {one.label: one.results.facts for one in found}
-    figures = "".join(
-        f'<figure class="plot"><figcaption>{escape(title)}</figcaption>{svg}</figure>'
-        for title, svg in (*plots(facts), ("The first clip’s trajectory", trajectory_plot(found)))
-    )
-    legend = "".join(
-        f'<span class="b{colour % 6}">{escape(label)}</span>' for colour, label in enumerate(facts)
-    )
-    return f'<p class="legend">{legend}</p><div class="grid thirds">{figures}</div>'

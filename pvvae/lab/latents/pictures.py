@@ -8,8 +8,6 @@ from typing import Literal
 
 import numpy as np
 import torch
-from matplotlib import rc_context
-from matplotlib.figure import Figure
 from numpy.typing import NDArray
 from PIL import Image
 from torch import Tensor
@@ -25,7 +23,7 @@ from pvvae.lab.flow import in_colours, speed
 from pvvae.lab.latents.analysis import AnalysedVAE, Sources, opened
 from pvvae.model import PredictiveVAE
 from pvvae.pages import film
-from pvvae.pages.svg import INK, STYLE, stand_in, svg_of
+from pvvae.pages.svg import INK, small_plot, stand_in, svg_of
 
 # --- Principal components as colours
 
@@ -306,9 +304,7 @@ TRAJECTORY_CLIP = 0
 
 def trajectory_plot(found: Sequence[AnalysedVAE]) -> str:
     """Plot one clip's trajectory for each VAE in its principal plane, starting at a large dot."""
-    with rc_context(STYLE | {"svg.hashsalt": "trajectory"}):
-        figure = Figure(figsize=(3.6, 2.2), layout="constrained")
-        axes = figure.add_subplot()
+    with small_plot("trajectory") as axes:
         for colour, one in enumerate(found):
             x, y = trajectory(normalised(one, [TRAJECTORY_CLIP])[0]).T
             ink = stand_in(colour % 6)
@@ -316,7 +312,7 @@ def trajectory_plot(found: Sequence[AnalysedVAE]) -> str:
             axes.plot(x[:1], y[:1], color=ink, marker="o", markersize=7)
         axes.set_aspect("equal", adjustable="datalim")
         axes.set_xlabel("widest direction", color=INK, labelpad=2)
-        return svg_of(figure, "trajectory")
+        return svg_of(axes.figure, "trajectory")
 
 
 def trajectory(latents: NDArray[np.float32]) -> NDArray[np.float64]:

@@ -22,6 +22,7 @@ from pvvae.data.clip_shape import latent_grid
 from pvvae.data.latents.metadata import encoder_digest
 from pvvae.data.video.video import Frames
 from pvvae.errors import ConfigError, said_of
+from pvvae.evaluate.futures import repeated
 from pvvae.files import write_json
 from pvvae.lab.clips import AnalysedClips
 from pvvae.lab.flow import speed
@@ -48,16 +49,6 @@ class Future:
     """The mask (T, H, W) of pixels that moved half a pixel or more; all False in frame 0."""
     extrapolated: Frames
     """The observed frames, continued at constant velocity from the last one, as (T, H, W, 3)."""
-
-    def repeated(self, observed: int) -> Frames:
-        """The clip with its last observed frame in place of those after it."""
-        return repeated(self.frames, observed)
-
-
-def repeated(frames: Frames, observed: int) -> Frames:
-    """A clip with its last observed frame in place of those after it."""
-    last = np.repeat(frames[observed - 1 : observed], len(frames) - observed, axis=0)
-    return np.concatenate([frames[:observed], last])
 
 
 def future_of(clips: AnalysedClips, number: int, *, observed: int) -> Future:
@@ -210,7 +201,7 @@ def errors_of(made: Mapping[str, Frames], future: Future, *, observed: int) -> I
     Rows are those of ``PIXELS``; 0 where a frame has none of them.
     """
     everyone = dict(made)
-    everyone[REPEATED] = future.repeated(observed)
+    everyone[REPEATED] = repeated(future.frames, observed=observed)
     everyone[EXTRAPOLATED] = future.extrapolated
     marks = torch.from_numpy(np.stack([future.moving, ~future.moving]))  # (2, T, H, W)
     truth = unit(future.frames)

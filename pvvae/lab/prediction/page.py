@@ -7,15 +7,13 @@ from pathlib import Path
 from typing import Any
 
 import numpy as np
-from matplotlib import rc_context
-from matplotlib.figure import Figure
 from matplotlib.ticker import MaxNLocator
 from tabulate import tabulate
 
 from pvvae import distributed
 from pvvae.autoencoder.long_video import through
 from pvvae.data.video.video import SAMPLE_FPS, Frames, write_video
-from pvvae.files import write_text
+from pvvae.evaluate.futures import repeated
 from pvvae.lab.clips import AnalysedClips
 from pvvae.lab.latents.analysis import Sources, opened
 from pvvae.lab.prediction.analysis import (
@@ -32,8 +30,8 @@ from pvvae.lab.prediction.analysis import (
 )
 from pvvae.metrics.results import Value
 from pvvae.pages import film
-from pvvae.pages.html_shell import Section, shell
-from pvvae.pages.svg import INK, STYLE, scale, stand_in, svg_of
+from pvvae.pages.html_shell import Section, plot_grid, tags, wide_table, write_index
+from pvvae.pages.svg import INK, scale, small_plot, stand_in, svg_of
 
 # --- Error against horizon
 
@@ -53,9 +51,7 @@ def horizon_plot(facts: Mapping[str, Mapping[str, Any]], pixels: str, *, name: s
     Each VAE has a line with dots for what it predicts and a dashed one for what it rebuilds; the
     last frame repeated is dotted, its motion kept going dash-dotted, and both are of no VAE.
     """
-    with rc_context(STYLE | {"svg.hashsalt": name}):
-        figure = Figure(figsize=(3.6, 2.4), layout="constrained")
-        axes = figure.add_subplot()
+    with small_plot(name, height=2.4) as axes:
         shown: list[float] = []
         for colour, one in enumerate(facts.values()):
             curves, first = one["curves"][pixels], one["observed"] + 1
@@ -70,7 +66,7 @@ def horizon_plot(facts: Mapping[str, Mapping[str, Any]], pixels: str, *, name: s
         axes.xaxis.set_major_locator(MaxNLocator(5, integer=True))
         scale(axes, shown or [0.0], log=False)
         axes.set_ylim(bottom=0)
-        return svg_of(figure, name)
+        return svg_of(axes.figure, name)
 
 
 def _draw(axes: Any, curve: ErrorCurve, first: int, **look: Any) -> list[float]:
@@ -134,7 +130,10 @@ def films(
 def _rivals(future: Future, observed: int) -> list[Column]:
     truth = ("truth", future.frames)
     moved = (WORDS[EXTRAPOLATED], future.extrapolated)
-    return [Column(truth, truth), Column(moved, (WORDS[REPEATED], future.repeated(observed)))]
+    return [
+        Column(truth, truth),
+        Column(moved, (WORDS[REPEATED], repeated(future.frames, observed=observed))),
+    ]
 
 
 def _film(title: str, truth: Frames, columns: Sequence[Column], *, observed: int) -> Film:
@@ -166,7 +165,6 @@ def write_films(made: Mapping[int, Sequence[Film]], folder: Path) -> None:
 
 # --- The page and the table
 
-PAGE = "index.html"
 KINDS = dict(zip(PIXELS, ("what moves", "what stands still"), strict=True))
 
 
@@ -196,15 +194,14 @@ def write_page(
                 body=_cards(made.get(observed, [])) + _plots(here, observed) + _table(here),
             )
         )
-    text = shell(
+    return write_index(
+        out,
         sections,
         title="prediction",
         over=", ".join(dict.fromkeys(one.label for one in found)),
         heading="What becomes of frames that were not seen",
-        header=f'<div class="lead"><p>{lead}</p></div>',
+        lead=f"<p>{lead}</p>",
     )
-    write_text(out / PAGE, text)
-    return out / PAGE
 
 
 def text_table(found: Sequence[AnalysedPrediction]) -> str:
@@ -228,32 +225,26 @@ def _plain(value: Value, name: str) -> str:
 def _cards(made: Sequence[Film]) -> str:
     cards = []
     for one in made:
-        height, width = one.frames.shape[1:3]
         rows = "".join(
-            f'<div class="row">{"".join(f"<span>{escape(words)}</span>" for words in row)}</div>'
-            for row in one.captions
+            f'<div class="row">{tags("span", map(escape, x))}</div>' for x in one.captions
         )
-        cards.append(
-            f'<figure class="card"><video src="{film.video_uri(one.frames)}" width="{width}" '
-            f'height="{height}" title="{escape(one.title)}" autoplay loop muted playsinline>'
-            f"</video><figcaption>{rows}</figcaption></figure>"
-        )
+        video = film.video(one.frames, title=one.title)
+        cards.append(f'<figure class="card">{video}<figcaption>{rows}</figcaption></figure>')
     return f'<div class="grid pairs">{"".join(cards)}</div>' if cards else ""
 
 
 def _plots(found: Sequence[AnalysedPrediction], observed: int) -> str:
     facts = {one.label: one.results.facts for one in found}
-    figures = "".join(
-        f'<figure class="plot"><figcaption>Squared error, {title}</figcaption>'
-        f"{horizon_plot(facts, pixels, name=f'horizon-{observed}-{pixels}')}</figure>"
+    figures = (
+        (
+            f"Squared error, {title}",
+            horizon_plot(facts, pixels, name=f"horizon-{observed}-{pixels}"),
+        )
         for pixels, title in KINDS.items()
     )
-    legend = "".join(
-        f'<span class="b{colour % 6}">{escape(label)}</span>' for colour, label in enumerate(facts)
-    )
     return (
-        f'<h3>Error over the horizon</h3><p class="legend">{legend}</p>'
-        f'<div class="grid halves">{figures}</div><p class="caption">Dots: predicted. Dashed: the '
+        f"<h3>Error over the horizon</h3>{plot_grid(figures, facts, 'halves')}"
+        '<p class="caption">Dots: predicted. Dashed: the '
         "VAE’s own reconstruction of the whole clip, below which it cannot come. Dotted: the last "
         "frame seen, repeated. Dash-dotted: that frame, moved on at its own velocity.</p>"
     )
@@ -277,8 +268,7 @@ def _table(found: Sequence[AnalysedPrediction]) -> str:
                 cells.append(f"<td>{text}{small}</td>")
             body.append(f"<tr><th>against {WORDS[rival]}</th>{''.join(cells)}</tr>")
     return (
-        "<h3>Against the rivals</h3>"
-        f'<div class="wide"><table><thead><tr><th>error of prediction</th>{head}</tr></thead>'
-        f'<tbody>{"".join(body)}</tbody></table></div><p class="caption">Below zero the prediction '
+        f"<h3>Against the rivals</h3>{wide_table(f'<th>error of prediction</th>{head}', body)}"
+        '<p class="caption">Below zero the prediction '
         "is nearer to the truth; in brackets 95% intervals over clips.</p>"
     )

@@ -9,18 +9,16 @@ from pathlib import Path
 from typing import Any
 
 import numpy as np
-from matplotlib import rc_context
-from matplotlib.figure import Figure
 from matplotlib.ticker import FuncFormatter, MaxNLocator
 from tabulate import tabulate
 
 from pvvae import formats
-from pvvae.files import write_json, write_text
+from pvvae.files import write_json
 from pvvae.lab.latents.catalog import ANALYSIS, PATHS
 from pvvae.lab.predictors.analysis import RATIO, Gathered, Predictor, RatedRun, predictor
 from pvvae.metrics.score_catalog import HELD_OUT, SCORES
-from pvvae.pages.html_shell import Section, shell
-from pvvae.pages.svg import INK, LINE, STYLE, stand_in, svg_of
+from pvvae.pages.html_shell import Section, plot_grid, tags, wide_table, write_index
+from pvvae.pages.svg import INK, LINE, small_plot, stand_in, svg_of
 from pvvae.study.statistics.correlation import Estimate
 
 COLOURS = 6
@@ -39,9 +37,7 @@ def scatter(runs: Sequence[RatedRun], name: str) -> str:
         if name in run.numbers:
             blocks[run.study, run.seed].append(run)
     studies = sorted({run.study for run in runs})
-    with rc_context(STYLE | {"svg.hashsalt": name}):
-        figure = Figure(figsize=(3.6, 2.4), layout="constrained")
-        axes = figure.add_subplot()
+    with small_plot(name, height=2.4) as axes:
         for (study, _), some in sorted(blocks.items()):
             if len(some) < 2:
                 continue
@@ -58,10 +54,10 @@ def scatter(runs: Sequence[RatedRun], name: str) -> str:
         axes.xaxis.set_major_locator(MaxNLocator(4))
         axes.yaxis.set_major_locator(MaxNLocator(4))
         axes.yaxis.set_major_formatter(FuncFormatter(lambda value, _: f"{value:.3g}"))
-        return svg_of(figure, name)
+        return svg_of(axes.figure, name)
 
 
-PAGE, FILE = "index.html", "analysis.json"
+FILE = "analysis.json"
 LABELS = {name: SCORES[name].label for name in ("psnr", "ssim", "lpips", "rfvd")} | {
     "ltd": SCORES["latent_distance.adjacent_median"].label,
     "predicted": SCORES["predicted_mse"].label,
@@ -122,20 +118,20 @@ def write_page(gathered: Gathered, found: Predictors, out: Path) -> Path:
     studies = sorted({run.study for run in gathered.runs})
     notes = "".join(f"<li>{escape(line)}</li>" for line in gathered.left_out)
     said = "".join(f"<p>{escape(line)}.</p>" for line in gathered.notes)
+    plots = [(label(name), scatter(gathered.runs, name)) for name in found]
     sections = [
         Section(key="table", head="Numbers", body=_table(found)),
-        Section(key="plots", head="Runs", body=_plots(gathered, found, studies)),
+        Section(key="plots", head="Runs", body=plot_grid(plots, studies)),
         Section(key="left", head="Left out", body=f"<ul>{notes}</ul>" if notes else ""),
     ]
-    text = shell(
+    return write_index(
+        out,
         sections,
         title="predictors",
         over=f"{len(gathered.runs)} runs of {len(studies)} studies",
         heading="What predicts the quality of samples",
-        header=f'<div class="lead"><p>{LEAD}</p>{said}</div>',
+        lead=f"<p>{LEAD}</p>{said}",
     )
-    write_text(out / PAGE, text)
-    return out / PAGE
 
 
 def text_table(found: Predictors) -> str:
@@ -175,31 +171,13 @@ def _plain(value: Any) -> Any:
 
 
 def _table(found: Predictors) -> str:
-    head = "".join(f"<th>{escape(each)}</th>" for each in ("Runs", "Studies", *HEADS.values()))
     rows = []
     for name, one in found.items():
-        cells = "".join(f"<td>{_cell(getattr(one, key))}</td>" for key in HEADS)
-        counts = f"<td>{one.runs}</td><td>{one.studies}</td>"
-        rows.append(f"<tr><th>{escape(label(name))}</th>{counts}{cells}</tr>")
-    return (
-        f'<div class="wide"><table><thead><tr><th></th>{head}</tr></thead>'
-        f"<tbody>{''.join(rows)}</tbody></table></div>"
-    )
+        cells = [str(one.runs), str(one.studies), *(_cell(getattr(one, key)) for key in HEADS)]
+        rows.append(f"<tr><th>{escape(label(name))}</th>{tags('td', cells)}</tr>")
+    return wide_table(tags("th", ["", "Runs", "Studies", *HEADS.values()]), rows)
 
 
 def _cell(one: Estimate) -> str:
     value, *ends = _words(one).split(" ", 1)
     return value + (f'<br><small class="interval">{ends[0]}</small>' if ends else "")
-
-
-def _plots(gathered: Gathered, found: Predictors, studies: Sequence[str]) -> str:
-    figures = "".join(
-        f'<figure class="plot"><figcaption>{escape(label(name))}</figcaption>'
-        f"{scatter(gathered.runs, name)}</figure>"
-        for name in found
-    )
-    legend = "".join(
-        f'<span class="b{number % COLOURS}">{escape(study)}</span>'
-        for number, study in enumerate(studies)
-    )
-    return f'<p class="legend">{legend}</p><div class="grid thirds">{figures}</div>'

@@ -1,6 +1,6 @@
 """The pages about probes and tracers, with their tables and pictures."""
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from dataclasses import replace
 from html import escape
 from pathlib import Path
@@ -34,17 +34,16 @@ from pvvae.lab.probes.training import (
     ProbeQuestion,
     differences,
 )
-from pvvae.metrics.results import Value
 from pvvae.metrics.score_catalog import PROBES, ScoreEntry
 from pvvae.pages import film
-from pvvae.pages.html_shell import Section, shell
+from pvvae.pages.html_shell import Section, wide_table, write_index
 from pvvae.report.tables.formats import (
     html_table,
     latex_table,
     markdown_table,
     text_table,
 )
-from pvvae.report.tables.grid import Grid, upright
+from pvvae.report.tables.grid import upright
 from pvvae.report.tables.scores import Score, declared, metric
 from pvvae.report.tables.table import ScoredSubject, Table, make_table
 
@@ -137,7 +136,7 @@ def _last(answer: Tensor) -> np.ndarray:
 
 # --- The table of probes
 
-PROBE_SOURCE = "probe"
+SOURCE = "probe"
 """The key under which a table row holds a probe's metrics."""
 WORDS = {
     "zero": "no motion",
@@ -156,16 +155,14 @@ def probe_table(found: Sequence[ProbedSource], *, title: str) -> Table:
     """A table with a row for each source, the best marked, and the baselines in grey."""
     names = [_split(name)[1] for name in found[0].results.metrics if _split(name)[0] == OWN]
     subjects = [
-        ScoredSubject(
-            name=f"{one.label} ({one.about})", found=_probe_row(one, OWN), colour=place % 6
-        )
+        ScoredSubject(name=f"{one.label} ({one.about})", found=_row(one, OWN), colour=place % 6)
         for place, one in enumerate(found)
     ]
     for who, words in WORDS.items():
         if who in OF_EACH:
             each = [(one, f"{words}: {one.label}") for one in found]
-            subjects += [_rival(one, who, name) for one, name in each if _probe_row(one, who)]
-        elif _probe_row(found[0], who):
+            subjects += [_rival(one, who, name) for one, name in each if _row(one, who)]
+        elif _row(found[0], who):
             subjects.append(_rival(found[0], who, words))
     counts = found[0].results.counts
     heads = "one head each" if counts["heads"] == 1 else f"means of {counts['heads']} heads"
@@ -175,7 +172,7 @@ def probe_table(found: Sequence[ProbedSource], *, title: str) -> Table:
         *_heads_apart(found, PROBES[names[0]]),
         *_differences(found, PROBES[names[0]]),
     )
-    columns = [_probe_column(name) for name in names]
+    columns = [declared(PROBES[name], SOURCE, metric(SOURCE, name)) for name in names]
     return make_table(
         columns, subjects, title=title, remarks=remarks, references="Without features"
     )
@@ -205,23 +202,18 @@ def _differences(found: Sequence[ProbedSource], entry: ScoreEntry) -> list[str]:
     return [f"{entry.label} on the same clips, {'; '.join(sentences)}."] if sentences else []
 
 
-def _probe_column(name: str) -> Score:
-    return declared(PROBES[name], PROBE_SOURCE, metric(PROBE_SOURCE, name))
-
-
 def _rival(one: ProbedSource, who: str, words: str) -> ScoredSubject:
-    return ScoredSubject(name=words, found=_probe_row(one, who), reference=True)
+    return ScoredSubject(name=words, found=_row(one, who), reference=True)
 
 
-def _probe_row(one: ProbedSource, who: str) -> dict[str, dict[str, object]]:
-    """The metrics of the probe or baseline ``who`` for ``make_table``; empty if it has none."""
-    values: dict[str, Value] = {
-        _split(name)[1]: value
+def _row(one: ProbedSource | TracedPoints, who: str) -> dict[str, dict[str, object]]:
+    """The scores of one answer, such as a baseline's, as tables read them; empty without any."""
+    own = {
+        name.removeprefix(f"{who}_"): value.plain()
         for name, value in one.results.metrics.items()
-        if _split(name)[0] == who
+        if name.startswith(f"{who}_")
     }
-    plain = {name: value.plain() for name, value in values.items()}
-    return {PROBE_SOURCE: {"metrics": plain}} if plain else {}
+    return {SOURCE: {"metrics": own}} if own else {}
 
 
 def _split(name: str) -> tuple[str, str]:
@@ -232,7 +224,7 @@ def _split(name: str) -> tuple[str, str]:
 
 # --- The page of probes
 
-PAGE, MARKDOWN, LATEX = "index.html", "table.md", "table.tex"
+MARKDOWN, LATEX = "table.md", "table.tex"
 HEADINGS = {
     "flow": "What features know of motion",
     "next-frame": "What features know of the next frame",
@@ -254,47 +246,35 @@ def write_page(
         ConfigError: if the disk is full or refuses.
     """
     name = question.task.name
-    grid = upright(probe_table(found, title=TITLES[name]))
+    protocol = found[0].results.protocol
     pictures = [answer_pictures(found, question, n) for n in range(len(found[0].answers))]
-    sections = [
-        Section(
-            key="table",
-            head="Numbers",
-            body=html_table(grid, look=["upright"]),
-            lead="A small network of 3D convolutions and pixel shuffle learns to answer from "
-            "features that stay as they are; in grey, answers that need none.",
-        ),
+    return _write(
+        out,
+        probe_table(found, title=TITLES[name]),
+        "A small network of 3D convolutions and pixel shuffle learns to answer from features that "
+        "stay as they are; in grey, answers that need none.",
         Section(key="answers", head="Answers", body=cards(pictures, question.test)),
         Section(key="sweep", head="Blocks and noise", body="".join(map(_sweep, found))),
-    ]
-    text = shell(
-        sections,
         title=f"probe {name}",
         over=", ".join(one.label for one in found),
         heading=HEADINGS[name],
-        header=f'<div class="lead"><p>{_lead(found[0])}</p></div>',
+        lead=f"{found[0].results.counts['clips']:,} clips of {protocol['size']} that no head has "
+        f"learned from: {protocol['task']}.",
     )
-    return write_tables(grid, text, out), out / PAGE
 
 
-def write_tables(grid: Grid, page: str, out: Path) -> str:
-    """Write a page and its table as Markdown and LaTeX, and return the table as text.
-
-    Raises:
-        ConfigError: if the disk is full or refuses.
-    """
+def _write(
+    out: Path, table: Table, about: str, *sections: Section, lead: str, **titles: str
+) -> tuple[str, Path]:
+    """Write a table in all formats, and a page that begins with it. Return text and path."""
+    grid = upright(table)
     write_text(out / MARKDOWN, markdown_table(grid))
     write_text(out / LATEX, latex_table(grid))
-    write_text(out / PAGE, page)
-    return text_table(grid)
-
-
-def _lead(one: ProbedSource) -> str:
-    protocol = one.results.protocol
-    return escape(
-        f"{one.results.counts['clips']:,} clips of {protocol['size']} that no head has learned "
-        f"from: {protocol['task']}."
+    first = Section(
+        key="table", head="Numbers", body=html_table(grid, look=["upright"]), lead=about
     )
+    page = write_index(out, [first, *sections], lead=f"<p>{escape(lead)}</p>", **titles)
+    return text_table(grid), page
 
 
 def cards(pictures: Sequence[Sequence[tuple[str, Frames]]], clips: AnalysedClips) -> str:
@@ -334,8 +314,8 @@ def _sweep(one: ProbedSource) -> str:
         for block in blocks
     )
     return (
-        f'<h3>{escape(one.label)}</h3><div class="wide"><table class="measured upright"><thead><tr>'
-        f"<th></th>{head}</tr></thead><tbody>{rows}</tbody></table></div>"
+        f"<h3>{escape(one.label)}</h3>"
+        f"{wide_table(f'<th></th>{head}', [rows], look='measured upright')}"
         '<p class="caption">Error of the first head on clips that choose and fit no head; the '
         "smallest stands in the table above.</p>"
     )
@@ -350,8 +330,6 @@ def _cell(error: float, *, low: float, high: float) -> str:
 
 # --- The page of tracers
 
-TRACER_SOURCE = "tracer"
-"""The key under which a table row holds a tracer's metrics."""
 TRACER_RIVALS = {STAYING: "points stay where they are", KEPT: "points keep their true velocity"}
 TRACER_TITLE = "Points followed by the predictive decoder alone"
 
@@ -364,40 +342,31 @@ def write_tracer_page(
     Raises:
         ConfigError: if the disk is full or refuses.
     """
-    grid = upright(tracer_table(found))
     protocol = found[0].results.protocol
-    lead = f"{len(clips):,} clips of {protocol['size']}: {protocol['task']}."
-    sections = [
-        Section(
-            key="table",
-            head="Numbers",
-            body=html_table(grid, look=["upright"]),
-            lead="A spot is laid on a point of the last frame that the encoder sees; the point is "
-            "where the decoder’s future then differs. In grey, answers that need no VAE.",
-        ),
+    return _write(
+        out,
+        tracer_table(found),
+        "A spot is laid on a point of the last frame that the encoder sees; the point is where the "
+        "decoder’s future then differs. In grey, answers that need no VAE.",
         Section(key="answers", head="Answers", body=cards(_pictures(found, clips), clips)),
-    ]
-    text = shell(
-        sections,
         title="probe tracers",
         over=", ".join(one.label for one in found),
         heading="Where a predictive decoder takes things",
-        header=f'<div class="lead"><p>{escape(lead)}</p></div>',
+        lead=f"{len(clips):,} clips of {protocol['size']}: {protocol['task']}.",
     )
-    return write_tables(grid, text, out), out / PAGE
 
 
 def tracer_table(found: Sequence[TracedPoints]) -> Table:
     """A table with a row for each VAE, the best marked, and the baselines in grey."""
     subjects = [
-        ScoredSubject(name=one.label, found=_tracer_row(one, TRACED), colour=place % 6)
+        ScoredSubject(name=one.label, found=_row(one, TRACED), colour=place % 6)
         for place, one in enumerate(found)
     ]
     alike = len({one.results.protocol["observed"] for one in found}) == 1
     for who, words in TRACER_RIVALS.items():
         for one in found[:1] if alike else found:
             name = words if alike else f"{words}, as {one.label} sees them"
-            subjects.append(ScoredSubject(name=name, found=_tracer_row(one, who), reference=True))
+            subjects.append(ScoredSubject(name=name, found=_row(one, who), reference=True))
     counts = found[0].results.counts
     seen = ", ".join(dict.fromkeys(str(one.results.protocol["observed"]) for one in found))
     remark = (
@@ -412,18 +381,8 @@ def tracer_table(found: Sequence[TracedPoints]) -> Table:
 
 def _tracer_column(score: str, which: str) -> Score:
     name = f"{score}_{which}"
-    one = declared(PROBES[score], TRACER_SOURCE, metric(TRACER_SOURCE, name))
+    one = declared(PROBES[score], SOURCE, metric(SOURCE, name))
     return replace(one, title=f"{one.title}, moving") if which == MOVING else one
-
-
-def _tracer_row(one: TracedPoints, who: str) -> Mapping[str, Mapping[str, object]]:
-    """The metrics of the tracer or baseline ``who``, in the form that ``make_table`` reads."""
-    own = {
-        name.removeprefix(f"{who}_"): value.plain()
-        for name, value in one.results.metrics.items()
-        if name.startswith(f"{who}_")
-    }
-    return {TRACER_SOURCE: {"metrics": own}}
 
 
 def _pictures(

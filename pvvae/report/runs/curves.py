@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from html import escape
 from pathlib import Path
-from typing import Any, Literal, Protocol
+from typing import Any, Literal
 
 import matplotlib as mpl
 from matplotlib import ticker
@@ -36,27 +36,7 @@ MOST_HOVER_POINTS = 200
 """The most points of a line whose values show on hover. Ours: a plot is about 250 pixels wide."""
 
 
-class DrawnLine(Protocol):
-    """One line of a plot."""
-
-    @property
-    def name(self) -> str:
-        """Name of the run that it shows."""
-
-    @property
-    def colour(self) -> int:
-        """Number of its colour on the page."""
-
-    @property
-    def x(self) -> Sequence[float]:
-        """Values on the horizontal axis."""
-
-    @property
-    def y(self) -> Sequence[float]:
-        """Values on the vertical axis, one for each of ``x``."""
-
-
-def with_values(svg: str, axes: Any, lines: Sequence[DrawnLine]) -> str:
+def with_values(svg: str, axes: Any, lines: Sequence[Series]) -> str:
     """Embed the evenly thinned values of ``lines`` in an SVG, for the script that shows them."""
     start, end = axes.get_xlim()
     place = axes.get_position()
@@ -71,7 +51,7 @@ def with_values(svg: str, axes: Any, lines: Sequence[DrawnLine]) -> str:
     return svg.replace("<svg", f'<svg data-values="{text}"', 1)
 
 
-def _line(one: DrawnLine) -> dict[str, Any]:
+def _line(one: Series) -> dict[str, Any]:
     every = -(-len(one.x) // MOST_HOVER_POINTS)
     return {
         "name": one.name,
@@ -454,7 +434,8 @@ def write_plots(runs: Path, out: Path) -> list[Path]:
     for stage in sorted({record.stage for g in groups for record in g.records}, key=stage_order):
         named = [group for group in groups if group.of(stage)]
         for title, svg in [*stage_plots(groups, stage), *cost_plots(groups, stage)]:
-            paths.append(out / f"{_name(svg)}.svg")
+            name = re.findall(r'aria-label="([^"]+)"', svg)[0]
+            paths.append(out / f"{name}.svg")
             write_text(paths[-1], alone(svg, title=title, groups=named))
     return paths
 
@@ -464,13 +445,3 @@ def alone(svg: str, *, title: str, groups: Sequence[RunGroup]) -> str:
     colours = [(group.name, f"var(--b{group.colour})") for group in groups]
     svg = captioned(svg, title).replace("<svg", f'<svg width="{WIDTH}"', 1)
     return stand_alone(svg, names=[one for one in colours if one[1] in svg])
-
-
-def _name(svg: str) -> str:
-    return _match(r'aria-label="([^"]+)"', svg)[1]
-
-
-def _match(pattern: str, svg: str) -> re.Match[str]:
-    found = re.search(pattern, svg)
-    assert found is not None  # svg_of writes it
-    return found

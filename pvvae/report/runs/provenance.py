@@ -9,6 +9,7 @@ from typing import Any
 import yaml
 
 from pvvae.errors import one_line
+from pvvae.pages.html_shell import tags, wide_table
 from pvvae.report.runs.run_records import RunGroup
 from pvvae.report.runs.summary import name
 from pvvae.run.declarations import stage_order
@@ -17,16 +18,12 @@ from pvvae.run.declarations import stage_order
 def states(groups: Sequence[RunGroup]) -> str:
     """A table of stages and groups: how far each run has come, and how fast it was."""
     stages = sorted({r.stage for g in groups for r in g.records}, key=stage_order)
-    head = "".join(f"<th>{name(group)}</th>" for group in groups)
-    rows = "".join(
+    rows = (
         f"<tr><th><code>{escape(stage)}</code></th>"
         f"{''.join(_state(group, stage) for group in groups)}</tr>"
         for stage in stages
     )
-    return (
-        f'<div class="wide"><table class="states"><thead><tr><th>stage</th>{head}</tr></thead>'
-        f"<tbody>{rows}</tbody></table></div>"
-    )
+    return wide_table(tags("th", ["stage", *map(name, groups)]), rows, look="states")
 
 
 def _state(group: RunGroup, stage: str) -> str:

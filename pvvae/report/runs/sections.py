@@ -1,7 +1,7 @@
 """The report's sections of clips and curves; each is empty where there are none."""
 
 import re
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from html import escape
 from pathlib import Path
 
@@ -51,20 +51,28 @@ def _card(key: str, group: RunGroup, index: int, *, first: Path, last: Path) -> 
     if not all(file.exists() for file in files.values()):
         return ""
     clips = {label: np.load(file) for label, file in files.items()}
-    screens = [
-        Screen(
-            head=f"{label} <small>{film.psnr_caption(clip, truth)}</small>",
-            words=f"Clip {index + 1}, {group.name}: {label}",
-            clip=clip,
-            group=group.name,
-        )
-        for label, clip in clips.items()
-    ]
-    original = Screen(head="input", words=f"Clip {index + 1}", clip=truth)
+    made = [(label, f", {group.name}: {label}", group.name, clip) for label, clip in clips.items()]
     return (
-        f'<figure class="card wide">{player(key, original, screens, observed=None, stills=())}'
+        f'<figure class="card wide">{_beside_input(key, index, truth, made)}'
         f"<figcaption>{name(group)}, clip {index + 1}</figcaption></figure>"
     )
+
+
+def _beside_input(
+    key: str, index: int, truth: Frames, made: Iterable[tuple[str, str, str, Frames]]
+) -> str:
+    """A player of a clip beside its reconstructions, each with its head, description and group."""
+    screens = [
+        Screen(
+            head=f"{head} <small>{film.psnr_caption(clip, truth)}</small>",
+            words=f"Clip {index + 1}{words}",
+            clip=clip,
+            group=group,
+        )
+        for head, words, group, clip in made
+    ]
+    original = Screen(head="input", words=f"Clip {index + 1}", clip=truth)
+    return player(key, original, screens, observed=None, stills=())
 
 
 # --- Teacher and student
@@ -104,17 +112,9 @@ def _player(key: str, run: Path, index: int, *, group: str) -> str:
     if not all(file.is_file() for file in files):
         return ""
     truth, *clips = (np.load(file) for file in files)
-    screens = [
-        Screen(
-            head=f"{name} <small>{film.psnr_caption(clip, truth)}</small>",
-            words=f"Clip {index + 1}, decoded by the {name}",
-            clip=clip,
-            group=group,
-        )
-        for name, clip in zip(DECODERS, clips, strict=True)
-    ]
-    original = Screen(head="input", words=f"Clip {index + 1}", clip=truth)
-    return player(key, original, screens, observed=None, stills=())
+    named = zip(DECODERS, clips, strict=True)
+    made = [(name, f", decoded by the {name}", group, clip) for name, clip in named]
+    return _beside_input(key, index, truth, made)
 
 
 # --- Predictions, reconstructions and curves
@@ -182,18 +182,9 @@ def reconstructions(groups: Sequence[RunGroup]) -> str:
 
 
 def _reconstruction_card(key: str, index: int, truth: Frames, shown: Sequence[RunSamples]) -> str:
-    made = [
-        Screen(
-            head=f"{name(group)} <small>{film.psnr_caption(clip, truth)}</small>",
-            words=f"Clip {index + 1} as {group.name} reconstructs it",
-            clip=clip,
-            group=group.name,
-        )
-        for group, clip in shown
-    ]
-    input = Screen(head="input", words=f"Clip {index + 1}", clip=truth)
+    made = [(name(g), f" as {g.name} reconstructs it", g.name, clip) for g, clip in shown]
     return (
-        f'<figure class="card">{player(key, input, made, observed=None, stills=())}'
+        f'<figure class="card">{_beside_input(key, index, truth, made)}'
         f"<figcaption>Clip {index + 1}</figcaption></figure>"
     )
 

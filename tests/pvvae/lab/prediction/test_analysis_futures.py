@@ -5,8 +5,9 @@ from pathlib import Path
 import numpy as np
 import pytest
 
+from pvvae.evaluate.futures import repeated
 from pvvae.lab.clips import AnalysedClips, ClipQuestion
-from pvvae.lab.prediction.analysis import future_of, repeated
+from pvvae.lab.prediction.analysis import future_of
 from pvvae.lab.scenes.ground_truth import moving
 
 OBSERVED = 5
@@ -48,10 +49,10 @@ def test_elsewhere_what_slides_moves_and_goes_on_as_it_went(sliding: Path) -> No
     assert found.moving[1:, 8:-8, 8:-8].mean() > 0.95
     inner = np.s_[OBSERVED:, 8:-8, 16:-8]  # what comes in on the left is not known
     truth = found.frames[inner].astype(float)
-    still = found.repeated(OBSERVED)[inner]
+    still = repeated(found.frames, observed=OBSERVED)[inner]
     assert np.abs(found.extrapolated[inner] - truth).mean() < 0.25 * np.abs(still - truth).mean()
 
 
 def test_repeating_leaves_what_was_seen() -> None:
     clip = np.arange(6, dtype=np.uint8).reshape(6, 1, 1, 1)
-    assert repeated(clip, 3).ravel().tolist() == [0, 1, 2, 2, 2, 2]
+    assert repeated(clip, observed=3).ravel().tolist() == [0, 1, 2, 2, 2, 2]
