@@ -12,12 +12,15 @@ import pkgutil
 import re
 import sys
 from collections.abc import Callable
+from contextvars import ContextVar
 from pathlib import Path
 from types import ModuleType
 from typing import Any
 
 SHIPPED = ("arch.", "pvvae.")
 """The name prefixes of the project's own modules."""
+CHECK_CODE = ContextVar[Callable[[Path], None]]("check_code", default=lambda code: None)
+"""Is called with a user's file or folder before its code is imported, and may raise to refuse."""
 
 _packages: dict[type[Any], str] = {}
 _shipped: dict[type[Any], dict[str, type[Any]]] = {}
@@ -196,6 +199,7 @@ def load_plugin(path: Path) -> ModuleType:
     for name in list(sys.modules):
         if name.rpartition(".")[2] == path.stem and module_file(name) == path:
             return sys.modules[name]
+    CHECK_CODE.get()(path)
     spec = importlib.util.spec_from_file_location(module_name, path)
     assert spec is not None
     assert spec.loader is not None  # a .py path always has one

@@ -31,7 +31,7 @@ from pvvae.run.resume import (
     request_of,
     stored_settings,
 )
-from pvvae.run.trust import check_stored_vae, stored_plugins
+from pvvae.run.trust import checked_config
 from pvvae.stored.runs import migrate
 
 _NOT_STAGES = ("program", "__main__")
@@ -69,12 +69,8 @@ def stored_config(run: Path, overrides: Sequence[str] = ()) -> Any:
     Raises:
         ConfigError: if it is damaged, or would run code that the user has not named.
     """
-    path, plain = run / "config.yaml", read_config(run)
-    plugins = [str(file.resolve()) for file in stored_plugins(run, plain)]
-    for key in ("vae", "teacher", "latents.vae"):
-        check_stored_vae(value_at(plain, key), folder=run)
-    sets = codec.read_overrides(overrides)
-    return decode(codec.apply_values(plain | {"plugins": plugins}, sets), path)[1]
+    plain, sets = checked_config(run, read_config(run)), codec.read_overrides(overrides)
+    return decode(codec.apply_values(plain, sets), run / "config.yaml")[1]
 
 
 @dataclass(frozen=True, kw_only=True)

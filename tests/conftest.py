@@ -25,6 +25,7 @@ follow_lifeline()  # `pvvae doctor` runs some of these tests, and they end when 
 forget_power_loss()
 collect_garbage_seldom()
 os.environ["PVVAE_OFFLINE"] = "1"  # no test, and no process that one starts, downloads weights
+os.environ["PVVAE_TRUSTED_CODE"] = str(ROOT / "tests")  # runs that are made up name these plugins
 # The tests' hubs are local, and the hub's client fails on the very long timeouts of some sites.
 os.environ.pop("HF_HUB_ETAG_TIMEOUT", None)
 

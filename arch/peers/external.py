@@ -22,7 +22,7 @@ from arch.interop.packages import import_torchvision
 from arch.interop.weights import check_finite, check_fits, read_weights
 from arch.latents import CERTAIN, LatentFacts, Posterior, Stride
 from arch.ranges import Cells, Channels, Range
-from arch.registry import register
+from arch.registry import CHECK_CODE, register
 
 Level = Annotated[float, Range(-65_535.0, 65_535.0)]
 """A pixel value, in a range wide enough for 16-bit images."""
@@ -123,6 +123,7 @@ class ExternalConfig(PeerConfig):
         folder = Path(self.checkout).resolve()
         if not folder.is_dir():
             raise ValueError(f"checkout: no folder {self.checkout}; clone the code there")
+        CHECK_CODE.get()(folder)
         module, _, name = self.target.partition(":")
         # Many projects import torchvision, which fails beside a torch of another build.
         with suppress(ImportError):

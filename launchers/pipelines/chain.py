@@ -28,6 +28,7 @@ from pvvae.pretrained.vae_source import EncodedClips, bare_backbone, open_vae
 from pvvae.run.data_seen import value_at
 from pvvae.run.folder import is_run, read_config, run_of
 from pvvae.run.interface import VAES
+from pvvae.run.trust import check_stored_vae
 from pvvae.vae.config import VAETrainingConfig
 from stages import extract_latents, generate
 
@@ -151,6 +152,7 @@ class _Chain:
                     return _Latents(maker.name, shape, self._classes(making.train), making.vae)
             elif isinstance(name, str) and not maker:
                 stored, vae = LatentDataset(Path(name, "train")), read_config(Path(name)).get("vae")
+                check_stored_vae(vae, folder=Path(name))
                 vae = codec.decode(PeerConfig, vae, "vae") if isinstance(vae, dict) else vae
                 return _Latents(name, stored.shape, stored.classes, vae)
         return None

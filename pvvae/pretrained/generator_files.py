@@ -35,6 +35,7 @@ from pvvae.pretrained.text_encoder import ENCODER, TOKENIZER, TextConfig, TextEn
 from pvvae.pretrained.vae_folder import STAMP, WEIGHTS, AutoencoderConfig, hub_errors, write_folder
 from pvvae.pretrained.weight_files import CONFIG, check_finite, untied
 from pvvae.run.fingerprints import found_at
+from pvvae.run.trust import check_stored_vae
 
 # --- What sampling needs to know of a denoiser
 
@@ -144,9 +145,12 @@ class FileRecord:
 
     def vaes(self, file: Path) -> list[str | PeerConfig]:
         """Candidates for the VAE of the denoiser in ``file``."""
+        found: list[str | PeerConfig] = [] if self.vae is None else [self.vae]
         if isinstance(self.vae, str):
-            return [*found_at([self.vae], run=file.parent)]
-        return [] if self.vae is None else [self.vae]
+            found = [*found_at([self.vae], run=file.parent)]
+        for vae in found:
+            check_stored_vae(vae, folder=file)
+        return found
 
 
 def is_denoiser_file(path: Path) -> bool:

@@ -15,7 +15,7 @@ from pvvae.run.interface import VAES, Output
 from pvvae.run.outdated import changes_under
 from pvvae.run.progress import say
 from pvvae.run.replaced import version_read_by
-from pvvae.run.trust import stored_plugins
+from pvvae.run.trust import check_stored_vae, checked_config
 
 Runs = dict[Path, dict[str, Any]]
 """Stored configs by run folder."""
@@ -64,8 +64,7 @@ def scored_vae(source: Path, *, key: str = "vae", quiet: bool = False) -> Path:
 def stored_evaluation(folder: Path, output: Output = "reconstruction_scores") -> dict[str, Any]:
     """The config with which a pipeline has made these scores; empty if it has not."""
     for run, plain in _holding(_runs_in(folder), output).items():
-        stored_plugins(run, plain)  # they pass into the caller's config
-        return plain
+        return checked_config(run, plain)  # its code passes into the caller's config
     return {}
 
 
@@ -193,7 +192,9 @@ def folder_named(run: Path, stored: dict[str, Any], key: str) -> Path:
     name = stored[key]
     beside = run.parent / Path(name).name
     was_beside = Path(name).parent == Path(str(stored.get("run"))).parent
-    return beside if was_beside and beside.exists() else path_in_run(run, name)
+    found = beside if was_beside and beside.exists() else path_in_run(run, name)
+    check_stored_vae(found, folder=run)
+    return found
 
 
 def _only(found: list[Path], folder: Path, what: str) -> Path:

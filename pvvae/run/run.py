@@ -216,7 +216,7 @@ class Run:
         if lost := lost_file(self.folder):
             say(f"{self.folder}: {lost} is missing, so it is made again")
         self._lock = lock_folder(self.folder)
-        remember(config.plugins)
+        remember(self._plain)
         if lost:
             (self.folder / FINISHED).unlink(missing_ok=True)
         if not is_begun(self.folder):  # what a failed start left may be of another config

@@ -1,28 +1,34 @@
 """Deciding whether Python code that a stored run names may be executed.
 
-Anyone can edit a run's files before sending it, so being listed there does not make code safe. A
-config or a plugin that the user names to a command needs no check.
+Anyone can edit a run's files before sending it, so nothing in them counts as consent, not even a
+path. Only this user's environment, this user's cache and this process do. A config or a plugin that
+the user names to a command needs no check.
 """
 
-import hashlib
 import os
 import sys
-from collections.abc import Iterable, Iterator
-from contextlib import suppress
+from collections.abc import Iterator, Mapping
+from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import Any
 
 from arch import registry
+from pvvae import config as codec
+from pvvae.config.codec import SHIPPED_CONFIGS, find_config, shipped_name
+from pvvae.config.reading import file_digest
 from pvvae.errors import ConfigError
-from pvvae.run.declarations import read_provenance
-from pvvae.run.fingerprints import PLUGIN_PLACES, plugin_in_run
-from pvvae.run.readers import STARTED_AT
+from pvvae.files import default_cache
+from pvvae.run.fingerprints import digest_of, path_in_run, plugin_in_run
 
 VARIABLE = "PVVAE_TRUSTED_CODE"
 """Lists the files and folders whose code the user allows, separated like those of PATH."""
+CALL = ("target", "arguments", "trusted_pickle")
+"""The keys of a third-party VAE that decide what is done with the code in its ``checkout``."""
+PEER_KEYS = ("vae", "teacher")
+"""The keys under which a text may name a third-party VAE or its YAML file."""
 
 
-def stored_plugins(run: Path, plain: dict[str, Any]) -> list[Path]:
+def stored_plugins(run: Path, plain: Mapping[str, Any]) -> list[Path]:
     """The files of the plugins in a run's stored config, which may all be imported.
 
     Raises:
@@ -32,85 +38,115 @@ def stored_plugins(run: Path, plain: dict[str, Any]) -> list[Path]:
     if not isinstance(names, list) or not all(isinstance(one, str) for one in names):
         raise ConfigError(f"{run}/config.yaml: damaged: plugins must be a list of files")
     files = [plugin_in_run(run, name) for name in names]
-    for name, file in zip(names, files, strict=True):
-        # Whoever imports a missing file says so.
-        if os.path.isfile(file) and not (_was_named(file) or _is_own(file, name, run=run)):
-            raise _refusal(file, run)
+    for file in filter(os.path.isfile, files):  # whoever imports a missing file says so
+        _check(file, folder=run)
     return files
 
 
+def checked_config(run: Path, plain: Mapping[str, Any]) -> dict[str, Any]:
+    """A run's stored config, whose code may all be executed, with the full paths of its plugins.
+
+    Raises:
+        ConfigError: if it names code that this user has not.
+    """
+    plugins = [str(file.resolve()) for file in stored_plugins(run, plain)]
+    for vae in _vaes_in(plain):
+        check_stored_vae(vae, folder=run)
+    return {**plain, "plugins": plugins}
+
+
 def check_stored_vae(vae: object, *, folder: Path) -> None:
-    """Refuse a VAE that the files in ``folder`` name, if opening it would run code from there.
+    """Refuse a VAE that the files in ``folder`` name, if opening it would run code of any place.
 
     A third-party VAE is imported from its ``checkout``, and a YAML file may list plugins.
 
     Raises:
-        ConfigError: unless the user allows that code.
+        ConfigError: unless the user allows that code, or has made a run with the same VAE.
     """
-    is_config = isinstance(vae, str) and vae.lower().endswith((".yaml", ".yml"))
-    code = vae if is_config else getattr(vae, "checkout", None)
-    if isinstance(code, str) and _is_inside(Path(code), folder) and not _is_allowed(Path(code)):
-        raise _refusal(Path(code), folder)
+    if isinstance(vae, str | Path):
+        for file in _peer_files(str(vae), folder):
+            if shipped_name(file):
+                check_stored_vae(codec.read_yaml(file).get("vae"), folder=folder)
+            elif not _is_allowed(file):
+                raise _refusal(file, folder)
+    elif isinstance(peer := codec.encode(vae), Mapping) and "checkout" in peer:
+        checkout = Path(str(peer["checkout"]))
+        if checkout.is_dir() and not (_is_allowed(checkout) or _is_noted(_call_of(peer))):
+            raise _refusal(checkout, folder)
 
 
-def remember(plugins: Iterable[str]) -> None:
-    """Note in the user's cache that a run was started with these plugins."""
-    for plugin in plugins:
-        with suppress(OSError):  # the run itself says where most plugins are
-            for note in _notes(Path(plugin)):
-                note.parent.mkdir(parents=True, exist_ok=True)
-                note.touch()
+@contextmanager
+def only_named_code(folder: Path) -> Iterator[None]:
+    """Refuse all code that the user has not named, while the configs in ``folder`` are read."""
+    with registry.CHECK_CODE.set(lambda code: _check(code, folder=folder)):
+        yield
 
 
-def _notes(file: Path) -> Iterator[Path]:
-    """One note for a plugin's path, which outlasts edits, and one for its text, for moves."""
-    cache = Path(os.environ.get("PVVAE_CACHE") or Path.home() / ".cache" / "pvvae")
-    for known in (os.fsencode(file.resolve()), file.read_bytes()):
-        yield cache / "named_plugins" / hashlib.sha256(known).hexdigest()
+def remember(plain: Mapping[str, Any]) -> None:
+    """Note in the user's cache that a run was started with the code that this config names."""
+    peers = (vae for vae in _vaes_in(plain) if isinstance(vae, Mapping))
+    with suppress(OSError):  # without a note, the user allows the code by the variable
+        plugins = (mark for name in plain.get("plugins") or () for mark in _marks(Path(name)))
+        for note in map(_note, (*plugins, *map(_call_of, peers))):
+            note.parent.mkdir(parents=True, exist_ok=True)
+            note.touch()
 
 
-def _was_named(file: Path) -> bool:
-    if _is_allowed(file):
-        return True
+def _vaes_in(value: Any, key: str = "") -> Iterator[Any]:
+    """The sections of a config that have a checkout, and the texts that may lead to one."""
+    if isinstance(value, Mapping):
+        yield from [value] * ("checkout" in value)
+        for name, part in value.items():
+            yield from _vaes_in(part, name)
+    elif isinstance(value, list):
+        for part in value:
+            yield from _vaes_in(part, key)
+    elif isinstance(value, str) and key in PEER_KEYS:
+        yield value
+
+
+def _peer_files(name: str, folder: Path) -> list[Path]:
+    """The YAML files that a VAE's name may be taken for."""
+    if not name.lower().endswith((".yaml", ".yml")):
+        is_word = Path(name).name == name and not os.path.exists(name)
+        files = [SHIPPED_CONFIGS / "peers" / f"{name}.yaml"] * is_word
+    else:
+        files = [find_config(name)]
+        files += [path_in_run(folder, name)] if (folder / "config.yaml").is_file() else []
+    return list(filter(os.path.isfile, files))
+
+
+def _call_of(peer: Mapping[str, Any]) -> list[Any]:
+    return [Path(str(peer["checkout"])).resolve(), *(peer.get(key) or None for key in CALL)]
+
+
+def _marks(plugin: Path) -> list[Any]:
+    """A plugin's path, which outlasts edits, and its text, which outlasts moves."""
+    return [["path", plugin.resolve()], ["text", file_digest(plugin)]]
+
+
+def _note(mark: object) -> Path:
+    return default_cache() / "named_code" / digest_of([os.getuid(), mark])
+
+
+def _is_noted(mark: object) -> bool:
     with suppress(OSError):
-        if any(note.is_file() for note in _notes(file)):
-            return True
-    real = file.resolve()
-    return any(
-        registry.module_file(name) == real for name in list(sys.modules) if real.stem in name
-    )
+        return _note(mark).lstat().st_uid == os.getuid()  # a group may share its cache
+    return False
+
+
+def _check(code: Path, *, folder: Path) -> None:
+    with suppress(OSError):
+        if _is_allowed(code) or any(map(_is_noted, _marks(code))):
+            return
+    real = code.resolve()
+    if real not in (registry.module_file(name) for name in list(sys.modules) if real.stem in name):
+        raise _refusal(code, folder)
 
 
 def _is_allowed(code: Path) -> bool:
     places = filter(None, os.environ.get(VARIABLE, "").split(os.pathsep))
     return any(code.resolve().is_relative_to(Path(one).expanduser().resolve()) for one in places)
-
-
-def _is_own(file: Path, name: str, *, run: Path) -> bool:
-    """Whether the run shows that this user trained it, which counts where the cache has no note.
-
-    What came with a run lies inside it, or is found by a relative path from wherever it was put. So
-    either the run or the plugin must be this user's, at the full path that it had in training.
-    """
-    if _is_inside(file, run):
-        return False
-    facts = read_provenance(run)
-    places = facts.get(PLUGIN_PLACES)
-    typed = places.get(name) if isinstance(places, dict) else None
-    return _is_at(file, typed or name) or _is_at(run, facts.get(STARTED_AT))
-
-
-def _is_at(path: Path, recorded: object) -> bool:
-    """Whether ``path`` is this user's, and ``recorded`` leads to it from every working folder."""
-    if not (isinstance(recorded, str) and os.path.isabs(recorded) and os.path.exists(recorded)):
-        return False
-    parts = Path(recorded).parts
-    is_fixed = ".." not in parts and parts[1:2] != ("proc",)  # as /proc/self/cwd is not
-    return is_fixed and path.samefile(recorded) and path.stat().st_uid == os.getuid()
-
-
-def _is_inside(code: Path, folder: Path) -> bool:
-    return code.resolve().is_relative_to(folder.resolve())
 
 
 def _refusal(code: Path, folder: Path) -> ConfigError:

@@ -139,6 +139,16 @@ def add(commands: Commands) -> None:
 
 
 def _study_from_anywhere(arguments: argparse.Namespace) -> int:
+    """Run the command. A folder may be someone else's, so its files may name no code."""
+    if not (arguments.report and arguments.file.is_dir()):
+        return _study_at_home(arguments)
+    from pvvae.run.trust import only_named_code
+
+    with only_named_code(arguments.file):
+        return _study_at_home(arguments)
+
+
+def _study_at_home(arguments: argparse.Namespace) -> int:
     """Run the command. A report is made in the working folder that the study ran in."""
     folder = None
     if arguments.report and (arguments.file / "study.yaml").is_file():
