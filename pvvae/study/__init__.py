@@ -7,7 +7,7 @@ Begin with ``spec/study.py``, which shows a study's file, and then ``analyse`` i
 - ``spec`` reads the file and expands it into runs. ``answerable.py`` checks beforehand that the
   design has enough sizes and seeds for its question.
 - ``runs`` reads finished runs into an ``Outcome``, which ``outcomes.py`` defines and stores.
-  ``cells.py`` groups the outcomes by cell.
+  ``cells.py`` groups the outcomes by cell, and ``design.py`` stores the study beside them.
 - ``statistics`` computes effects and intervals, and ``answers`` turns them into verdicts.
 - ``scaling`` fits scaling laws and states what they show.
 - ``wording.py`` writes the numbers, intervals and names of all sentences.

@@ -139,51 +139,72 @@ def add(commands: Commands) -> None:
 
 
 def _study_from_anywhere(arguments: argparse.Namespace) -> int:
-    """Run the command. A folder may be someone else's, so its files may name no code."""
+    """Run the command. A report is made in the working folder that the study ran in."""
     if not (arguments.report and arguments.file.is_dir()):
-        return _study_at_home(arguments)
+        return _study_of_file(arguments)
     from pvvae.run.trust import only_named_code
 
-    with only_named_code(arguments.file):
-        return _study_at_home(arguments)
-
-
-def _study_at_home(arguments: argparse.Namespace) -> int:
-    """Run the command. A report is made in the working folder that the study ran in."""
-    folder = None
-    if arguments.report and (arguments.file / "study.yaml").is_file():
+    with only_named_code(arguments.file):  # the folder may be someone else's
+        if not (arguments.file / "study.yaml").is_file():
+            return _report_of_folder(arguments)
         arguments.file /= "study.yaml"
-    if arguments.report and arguments.file.is_dir():
-        folder = arguments.file.absolute()
-        arguments.file, stored = _stored_command(arguments.file)
-        is_removed = arguments.file.parts[0] == "configs" and not _is_found(arguments.file, folder)
-        if is_removed and not arguments.overrides and arguments.out is None:
-            return _show_stored_report(arguments, folder)
-        arguments.overrides = [*stored, *arguments.overrides]
-    else:
-        try:
-            return _study(arguments)
-        except ConfigError:
-            if not (arguments.report and arguments.file.is_file()):
-                raise
-            arguments.file = arguments.file.resolve()
-            if (home := _working_folder(arguments, None)) in (None, Path.cwd()):
-                raise
-    if folder is not None and (home := _working_folder(arguments, folder)) is None:
-        from pvvae.config.overrides import write_override
+        return _study_of_file(arguments)
 
+
+def _study_of_file(arguments: argparse.Namespace) -> int:
+    try:
+        return _study(arguments)
+    except ConfigError:
+        if not (arguments.report and arguments.file.is_file()):
+            raise
+        arguments.file = arguments.file.resolve()
+        if (home := _working_folder(arguments, None)) is None or home == Path.cwd():
+            raise
+    return _study_in(home, arguments)
+
+
+def _report_of_folder(arguments: argparse.Namespace) -> int:
+    """Write a folder's report with its study's file, or else with the design that it has stored."""
+    from pvvae.config.overrides import write_override
+    from pvvae.study.design import DESIGN
+
+    folder, is_changed = arguments.file.absolute(), bool(arguments.overrides or arguments.seeds)
+    arguments.file, stored = _stored_command(arguments.file)
+    arguments.overrides = [*stored, *arguments.overrides]
+    if (home := _working_folder(arguments, folder)) is None:
         arguments.overrides.append(write_override("folder", str(folder)))  # it is a copy, or moved
-        if (home := _working_folder(arguments, folder)) is None:
-            raise ConfigError(
-                f"{folder}: its file {arguments.file} cannot be read from here; name the study's "
-                f"file and its variables, with folder={shlex.quote(str(folder))}"
-            )
+        home = _working_folder(arguments, folder)
+    if home is not None:
+        return _study_in(home, arguments)
+    if not is_changed and (folder / DESIGN).is_file():
+        return _report_of_design(arguments, folder)
+    has_report = (folder / "study.md").is_file() and not _is_found(arguments.file, folder)
+    if has_report and not is_changed and arguments.out is None:
+        return _show_stored_report(arguments, folder)
+    raise ConfigError(
+        f"{folder}: its file {arguments.file} cannot be read from here; name the study's file and "
+        f"its variables, with folder={shlex.quote(str(folder))}"
+    )
+
+
+def _study_in(home: Path, arguments: argparse.Namespace) -> int:
     arguments.out = arguments.out and arguments.out.absolute()
-    with chdir(str(home)):
+    with chdir(home):
         arguments.file = config_named(str(arguments.file))
         status = _study(arguments)
         arguments.folder = arguments.folder.absolute()
     return status
+
+
+def _report_of_design(arguments: argparse.Namespace, folder: Path) -> int:
+    from pvvae.study.design import stored_design
+    from pvvae.study.pages.page import answer_of, write_study_page
+
+    study, outcomes, command = stored_design(folder)
+    arguments.folder, arguments.then = _claimed(arguments, folder), ()
+    page = write_study_page(study, outcomes, arguments.folder, command=command)
+    print(page, *answer_of(study, outcomes), sep="\n")
+    return 0
 
 
 def _is_found(file: Path, folder: Path) -> bool:
@@ -209,8 +230,10 @@ def _show_stored_report(arguments: argparse.Namespace, folder: Path) -> int:
 def _stored_command(folder: Path) -> tuple[Path, list[str]]:
     """The file and the overrides with which the report in a study's folder was written."""
     from pvvae.config.reading import expected_form, read_object
+    from pvvae.study.design import DESIGN
 
-    if not (record := folder / "study.json").is_file():
+    records = (folder / name for name in ("study.json", DESIGN))
+    if (record := next(filter(Path.is_file, records), None)) is None:
         raise ConfigError(f"{folder}: has no report of a study yet; name the study's file instead")
     with expected_form(record):
         _, _, file, *words = shlex.split(read_object(record)["command"])
@@ -234,10 +257,8 @@ def _working_folder(arguments: argparse.Namespace, folder: Path | None) -> Path 
 def _study(arguments: argparse.Namespace) -> int:
     from launchers.studies.request import read, taken
     from pvvae.config.overrides import write_override
-    from pvvae.files import can_write
     from pvvae.study.answerable import unseen_data
     from pvvae.study.answers.learning_rates import short_sweep_warnings
-    from pvvae.study.spec.expansion import RUNS
 
     overrides = list(arguments.overrides)
     if arguments.at_once is not None:
@@ -249,7 +270,7 @@ def _study(arguments: argparse.Namespace) -> int:
         asked = read(arguments.file, overrides, seeds=arguments.seeds, only=arguments.only)
     if arguments.out is not None and not arguments.report:
         raise ConfigError("--out: is for --report; to run the study elsewhere, give folder=...")
-    arguments.folder = out = arguments.out or asked.folder
+    arguments.folder = arguments.out or asked.folder
     if arguments.out is not None:
         arguments.then = ()
     warnings: list[str] = []
@@ -288,12 +309,28 @@ def _study(arguments: argparse.Namespace) -> int:
         from launchers.studies.show import plan_lines, remaining
 
         print(*plan_lines(asked, commands=False), remaining(asked), sep="\n", flush=True)
+    _claimed(arguments, asked.folder)
+    if arguments.report:
+        return _report(asked, out=arguments.out)
+    fresh = _fresh(asked, arguments)
+    _examine(fresh, arguments)
+    status = _run(fresh, asked, arguments)
+    return _study(arguments) if asked.is_measuring and status == 0 else status
+
+
+def _claimed(arguments: argparse.Namespace, folder: Path) -> Path:
+    """The folder for the page of the study in ``folder``, once it is known to be free for that."""
+    from pvvae.files import can_write
+    from pvvae.study.design import DESIGN
+    from pvvae.study.spec.expansion import RUNS
+
+    out: Path = arguments.out or folder
     if arguments.report and arguments.out is None and not can_write(out):
         raise ConfigError(f"{out}: cannot be written; name a folder for the page with --out")
-    is_own = out.resolve() == asked.folder.resolve()
+    is_own = out.resolve() == folder.resolve()
     claim_folder(
         out,
-        "pvvae study of this folder" if is_own else f"pvvae study of {asked.folder.resolve()}",
+        "pvvae study of this folder" if is_own else f"pvvae study of {folder.resolve()}",
         names=(
             "index.html",
             "study.json",
@@ -304,14 +341,9 @@ def _study(arguments: argparse.Namespace) -> int:
             "plots/*.pdf",
         ),
         overwrite=arguments.overwrite,
-        ours=is_own and (out / RUNS).is_dir(),
+        ours=is_own and ((out / RUNS).is_dir() or (out / DESIGN).is_file()),
     )
-    if arguments.report:
-        return _report(asked, out=arguments.out)
-    fresh = _fresh(asked, arguments)
-    _examine(fresh, arguments)
-    status = _run(fresh, asked, arguments)
-    return _study(arguments) if asked.is_measuring and status == 0 else status
+    return out
 
 
 def _dry_run(asked: StudyRequest, arguments: argparse.Namespace, warnings: list[str]) -> int:
@@ -495,6 +527,7 @@ def _report(asked: StudyRequest, *, mark: bool = False, out: Path | None = None)
     from launchers.studies.show import TrainingFlops
     from pvvae.addresses import is_remote
     from pvvae.study.cells import cells_of, standing
+    from pvvae.study.design import store_design
     from pvvae.study.outcomes import Outcome, arm_name, file_name, read_outcomes, write_outcome
     from pvvae.study.pages.page import answer_of, write_study_page
     from pvvae.study.runs.gathering import found_now
@@ -529,6 +562,8 @@ def _report(asked: StudyRequest, *, mark: bool = False, out: Path | None = None)
         write_forecasts(study, asked.whole.cells, outcomes)
     for path in store_forecasts(asked.reported, outcomes) if out is None else ():
         print(f"{path}: commit this forecast, then add its size to the study to test it")
+    if out is None:
+        store_design(asked.reported, outcomes, command=asked.again)
     page = write_study_page(asked.reported, outcomes, out or asked.folder, command=asked.again)
     print(page, *answer_of(asked.reported, outcomes), sep="\n")
     return 0

@@ -414,3 +414,18 @@ def test_rows_that_differ_only_in_case_or_spaces_are_kept_apart(ask, runs, plain
     assert cli.main(["study", str(path)]) == 0
     assert sorted(one.arm["row"] for one in read_outcomes(asked.folder)) == sorted(2 * names)
     assert "6 of 6 runs" in (asked.folder / "study.md").read_text()
+
+
+def test_a_copy_gives_its_report_without_the_studys_file(ask, runs, plain, path, tmp_path):
+    folder, copy = ask().folder, tmp_path / "elsewhere/copy"
+    assert cli.main(["study", str(path)]) == 0
+    shutil.copytree(folder / "outcomes", copy / "outcomes")
+    plain["factors"]["objective"]["baseline"]["vae"]["steps"] = 3
+    assert cli.main(["study", str(ask().path), "--report"]) == 0  # one row is stale now
+    shutil.copy(folder / "design.json", copy)
+    expected = {name: (folder / name).read_text() for name in ("study.md", "study.tex", "runs.csv")}
+    assert "stale" in expected["study.md"]
+    path.unlink()
+    shutil.rmtree(folder)
+    assert cli.main(["study", str(copy), "--report"]) == 0
+    assert {name: (copy / name).read_text() for name in expected} == expected

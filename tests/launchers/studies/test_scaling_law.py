@@ -23,6 +23,7 @@ from pvvae.plan.compute import total_flops
 from pvvae.run.folder import read_config, read_metrics
 from pvvae.study.answerable import shortcomings
 from pvvae.study.answers.learning_rates import short_sweep_warnings
+from pvvae.study.design import store_design, stored_design
 from pvvae.study.outcomes import Outcome, RateChoice, read_outcomes
 from pvvae.study.pages.joint_law import write_sizes
 from pvvae.study.pages.page import write_study_page
@@ -410,3 +411,8 @@ def test_both_laws_forecast_and_then_run_their_withheld_runs(words, tmp_path, mo
             name = one.arm["model"].split()[0].lower()
             forecast = json.loads(forecasts[Path(f"study/forecast-{name}.json")])
             assert forecast["videos"] == one.data["videos"]
+
+
+def test_the_stored_design_of_a_law_is_its_study(study, tmp_path):
+    store_design(study, [], command="again")
+    assert stored_design(tmp_path) == (study, [], "again")
