@@ -10,7 +10,7 @@ from arch.ranges import Count, Length, Number, Pixels, Positive, Share
 from launchers.arguments import folder_here, number
 from pvvae import config as codec
 from pvvae.data.prepare.settings import PackSettings
-from pvvae.errors import ConfigError
+from pvvae.errors import ConfigError, prefixed
 
 if TYPE_CHECKING:
     from launchers.arguments import Parser
@@ -240,10 +240,8 @@ def _of_config(path: Path, said: Mapping[str, Any]) -> dict[str, Any]:
     plain = codec.read_yaml(path)
     if "stage" not in plain:
         settings = {name: value for name, value in plain.items() if name != "plugins" or value}
-        try:
+        with prefixed(str(path)):
             codec.decode(PackSettings, settings)
-        except ConfigError as error:
-            raise ConfigError(f"{path}: {error}") from None
         return settings
 
     from launchers.needed_clips import needed_clips  # with all that training needs

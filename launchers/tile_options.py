@@ -96,10 +96,8 @@ def chosen_tiling(
         raise ConfigError("--overlap: needs --tile")
     tiling = trained
     if shape := size or (overlap is not None and trained and trained.shape):
-        try:
+        with said_of("--overlap"):
             tiling = Tiling.of(shape, overlap, stride=stride)
-        except ValueError as error:
-            raise ConfigError(f"--overlap: {error}") from None
     elif trained and not backbone.needs_tiles:
         tiling = None
     elif trained and _can_try(arguments, vae, frame, frames=len(trial)):

@@ -18,7 +18,7 @@ from launchers.studies.resolver import CellSets, Resolver
 from launchers.studies.subsets import training_videos
 from pvvae import config as codec
 from pvvae.engine.settings import OptimizerConfig
-from pvvae.errors import ConfigError, said_of
+from pvvae.errors import ConfigError, prefixed, said_of
 from pvvae.study.outcomes import Outcome
 from pvvae.study.scaling.joint_law_analysis import (
     analyse_law,
@@ -84,10 +84,8 @@ def with_laws(study: Study) -> LawStudy:
     for name, entry in study.laws.items():
         sets = sets_of({}, entry.stage)
         plain = resolver.whole(entry.stage, sets)
-        try:
+        with prefixed(f"laws.{name}"):
             design = _design(name, entry, plain)
-        except ConfigError as error:
-            raise ConfigError(f"laws.{name}: {error}") from None
         designs.append(design)
         models |= dict(_models(design, {CONFIG: study.stages[entry.stage].config, **sets}, plain))
     first, *others = (study.stages[entry.stage] for entry in study.laws.values())

@@ -4,8 +4,7 @@ All rows train on a data set with the same configs. They differ only in ``vae``,
 the number of channels that the denoiser takes.
 """
 
-from collections.abc import Iterator, Mapping
-from contextlib import contextmanager
+from collections.abc import Mapping
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
@@ -28,7 +27,7 @@ from launchers.tables.plan import (
 )
 from pvvae import config as codec
 from pvvae.data.latents.clip_timing import comparable_sets
-from pvvae.errors import ConfigError
+from pvvae.errors import ConfigError, prefixed
 from pvvae.evaluate.clip_set import MANIFEST
 from pvvae.metrics.weight_catalog import C3D_MEAN, C3D_UCF101
 from pvvae.report.comparison_figure import SampleFigure
@@ -249,7 +248,7 @@ def plan(config: GenerationTable, *, processes: int | None, whole: bool = False)
         opened = open_subject(subject, made=bool(subject.made_by), whole=whole)
         own = folder / subject.folder_among(config.subjects)
         runs, made = {}, {}
-        with _at(subject):
+        with prefixed(subject.name):
             commands += making(subject.vae, subject.made_by, clips=clips, processes=processes)
         for name, data in config.data.items():
             samples, steps = _samples(config, subject, opened, name, clips, processes=processes)
@@ -298,12 +297,12 @@ def _samples(
             raise ConfigError(
                 f"{subject.name}: samples need a VAE to decode them: {opened.missing}"
             )
-        with _at(subject):
+        with prefixed(subject.name):
             check_learned(latte, latent_facts(opened.vae, subject.made_by))
     elif learn is None or not opened.quality:
         return None, []
     else:
-        with _at(subject):
+        with prefixed(subject.name):
             clips.check_shards(config.data[data].real, key=f"data.{data}.real")
             lesson = Lesson(
                 files=learn,
@@ -319,15 +318,6 @@ def _samples(
     sampler = {"sampler": config.sampler} if config.sampler else {}
     sets = {**opened.sets, **facts, **sampler}
     return out, [*commands, shared_stage("generate", out, sets, processes=processes)]
-
-
-@contextmanager
-def _at(subject: GeneratingSubject) -> Iterator[None]:
-    """Put the row's name in front of any ConfigError."""
-    try:
-        yield
-    except ConfigError as error:
-        raise ConfigError(f"{subject.name}: {error}") from None
 
 
 def _check_c3d(evaluation: dict[str, Any]) -> None:

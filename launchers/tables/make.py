@@ -22,7 +22,7 @@ from launchers.tables.reconstruction import ReconstructionTable
 from pvvae import config as codec
 from pvvae.addresses import is_remote
 from pvvae.data.video.video import Frames
-from pvvae.errors import ConfigError, quoted
+from pvvae.errors import ConfigError, prefixed, quoted
 from pvvae.files import write_atomic
 from pvvae.metrics.results import FILE
 from pvvae.pages.html_shell import Section
@@ -260,7 +260,7 @@ def read_table(
     if "subjects" not in data:
         raise ConfigError(f"{path}: not a table: it has no subjects; see configs/tables")
     codec.load_plugins(data)
-    try:
+    with prefixed(str(path)):
         if kind == "reconstruction":
             table = codec.decode(ReconstructionTable, data)
             plan = reconstruction.plan(table, processes=processes, whole=whole)
@@ -268,8 +268,6 @@ def read_table(
         other = codec.decode(GenerationTable, data)
         plan = generation.plan(other, processes=processes, whole=whole)
         return TableRequest(path=path, overrides=tuple(overrides), config=other, plan=plan)
-    except ConfigError as error:
-        raise ConfigError(f"{path}: {error}") from None
 
 
 def _names_model(path: Path) -> bool:

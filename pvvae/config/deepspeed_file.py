@@ -22,7 +22,7 @@ from typing import Any
 from pvvae.config.deepspeed_reading import ZERO as ZERO
 from pvvae.config.deepspeed_reading import is_comment, read_deepspeed
 from pvvae.config.reading import DEEPEST, INT_LIMIT
-from pvvae.errors import ConfigError, one_line, quoted
+from pvvae.errors import ConfigError, one_line, prefixed, quoted
 
 DEEPSPEED_KEY = "deepspeed_config"
 """The key of a training stage that names the file. It stands for the keys that the file sets."""
@@ -186,10 +186,8 @@ def deepspeed_keys(source: object, *, has_discriminator: bool) -> dict[str, Any]
     Raises:
         ConfigError: naming every setting that cannot be honoured, and the key to use instead.
     """
-    try:
+    with prefixed(DEEPSPEED_KEY):
         file = read_deepspeed(source)
-    except ConfigError as error:
-        raise ConfigError(f"{DEEPSPEED_KEY}: {error}") from None
     where = f"{DEEPSPEED_KEY}: {source}" if isinstance(source, str) else DEEPSPEED_KEY
     keys: dict[str, Any] = {}
     refused = {"stands twice; remove one of them": list(file.repeated)} if file.repeated else {}

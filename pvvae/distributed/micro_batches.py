@@ -12,7 +12,7 @@ from typing import cast
 from arch.interface import Shareable
 from pvvae import distributed
 from pvvae.distributed.collectives import alive
-from pvvae.errors import ConfigError
+from pvvae.errors import ConfigError, said_of
 
 
 def own_micro_batches(micro_batches: int, *, sp_size: int) -> range:
@@ -77,10 +77,8 @@ def check_sharing(network: Shareable, *, sp_size: int) -> None:
     Raises:
         ConfigError: naming ``sequence_parallel``.
     """
-    try:
+    with said_of("sequence_parallel"):
         network.check_sharing(sp_size)
-    except ValueError as error:
-        raise ConfigError(f"sequence_parallel: {error}") from None
 
 
 def _divisors(number: int) -> list[int]:

@@ -23,7 +23,7 @@ from pvvae import distributed
 from pvvae.config.reading import file_digest
 from pvvae.data.video.pixels import to_pixels
 from pvvae.data.video.video import Frames
-from pvvae.errors import ConfigError
+from pvvae.errors import ConfigError, said_of
 from pvvae.metrics.weight_catalog import RAFT
 from pvvae.metrics.weight_loading import fetch
 from pvvae.pretrained.weight_files import fill
@@ -223,10 +223,8 @@ class Raft:
                 f"{path}: its sha256 begins with {digest[:8]}, and its name says {begins[1]}; "
                 "copy it again"
             )
-        try:
+        with said_of(""):
             tensors = read_weights(path, trusted_pickle=True)
-        except ValueError as error:
-            raise ConfigError(str(error)) from None
         import_torchvision()
         from torchvision.models.optical_flow import raft_large, raft_small
 

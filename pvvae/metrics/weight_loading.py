@@ -471,10 +471,8 @@ def _state_dict(path: Path, *, is_script: bool, is_published: bool) -> dict[str,
 
 def _read_copy(path: Path, *, source: WeightFile) -> dict[str, Tensor]:
     """A converted copy, if it holds exactly the tensors of ``source``."""
-    try:
+    with said_of(""):
         tensors = read_tensors(path)
-    except ValueError as error:
-        raise ConfigError(str(error)) from None
     if (found := content_digest(tensors)) != source.content_sha256:
         raise ConfigError(
             f"{path}: tensors have sha256 {found}, should have {source.content_sha256} "

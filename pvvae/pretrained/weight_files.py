@@ -15,7 +15,7 @@ from torch import Tensor, nn
 
 from arch import interface
 from pvvae.config.reading import expected_form, read_object
-from pvvae.errors import ConfigError, quoted
+from pvvae.errors import ConfigError, quoted, said_of
 from pvvae.files import apply_umask, raise_if_unwritable
 
 # --- Reading tensors into a network
@@ -46,7 +46,7 @@ class LazyTensors(Mapping[str, Tensor]):
 
 def open_tensors(path: Path) -> LazyTensors:
     """Like :func:`read_tensors`, for filling a network without a second copy of its weights."""
-    with _mistakes():
+    with said_of(""):
         names = list(interface.map_tensors(path))
     file = interface.MappedFile(path)
     tensors = LazyTensors({name: partial(file.tensor, name) for name in names})
@@ -87,7 +87,7 @@ def read_tensors(path: Path) -> dict[str, Tensor]:
         ConfigError: if the file is missing, a pickle (which is never opened), cut short, or holds
             a number that is not finite; the message names the first such tensor.
     """
-    with _mistakes():
+    with said_of(""):
         return interface.read_tensors(path)
 
 
@@ -97,7 +97,7 @@ def check_finite(tensors: Mapping[str, Tensor], *, where: str) -> None:
     Raises:
         ConfigError: naming the first tensor at fault.
     """
-    with _mistakes():
+    with said_of(""):
         interface.check_finite(tensors, where=where)
 
 
@@ -117,7 +117,7 @@ def fill(network: nn.Module, tensors: Mapping[str, Tensor], *, where: str) -> No
     names = {name: stored[id(target)] for name, target in targets.items() if id(target) in stored}
     names |= {name: name for name in tensors}
     tensors = LazyTensors({k: partial(tensors.__getitem__, name) for k, name in names.items()})
-    with _mistakes():
+    with said_of(""):
         interface.check_fits(tensors, network, where=where)
     if all(tensor.is_meta for tensor in targets.values()):
         return
@@ -172,15 +172,6 @@ def _loads_itself(module: nn.Module) -> bool:
     return bool(hooks) or any(
         getattr(type(module), m) is not getattr(nn.Module, m) for m in methods
     )
-
-
-@contextmanager
-def _mistakes() -> Iterator[None]:
-    """Turn a ValueError into a ConfigError, which ``arch`` cannot import."""
-    try:
-        yield
-    except ValueError as error:
-        raise ConfigError(str(error)) from None
 
 
 # --- Files, shards and variants, as diffusers names them

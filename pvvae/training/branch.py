@@ -14,7 +14,7 @@ import yaml
 
 from pvvae import config as codec
 from pvvae import distributed
-from pvvae.errors import ConfigError
+from pvvae.errors import ConfigError, prefixed
 from pvvae.files import raise_if_unwritable, write_bytes, write_json, write_text
 from pvvae.run import checkpoints
 from pvvae.run.completeness import missing_part
@@ -77,7 +77,7 @@ def branch_point(config: Branching, *, stage: str | None = None) -> Path | None:
     if config.branch is None or checkpoint_folders(Path(config.run) / "checkpoints"):
         return None
     trunk = Path(config.branch)
-    try:
+    with prefixed("branch"):
         if trunk.resolve() == Path(config.run).resolve():
             raise ConfigError(f"{trunk} is this run's own folder; give the branch another run=...")
         if config.loop.patience is not None:
@@ -88,8 +88,6 @@ def branch_point(config: Branching, *, stage: str | None = None) -> Path | None:
         shared = shared_steps(config, codec.decode(type(config), stored, f"{trunk}/config.yaml"))
         # The last step is always the branch's own, since it ends with a validation.
         return _newest(trunk, until=min(shared, config.steps - 1))
-    except ConfigError as error:
-        raise ConfigError(f"branch: {error}") from None
 
 
 def _newest(trunk: Path, *, until: int) -> Path:

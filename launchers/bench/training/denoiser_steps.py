@@ -14,7 +14,7 @@ from arch.peers.latte import DiffusersLatte, literal_block
 from arch.registry import lookup
 from pvvae.denoiser.loss import Noised, denoising_loss
 from pvvae.denoiser.rectified_flow import SamplerConfig, sample
-from pvvae.errors import ConfigError
+from pvvae.errors import ConfigError, said_of
 from pvvae.evaluate.timing.speed import now
 from pvvae.plan.counting import cast_parameters
 from pvvae.plan.storages import LiveStorages
@@ -55,7 +55,7 @@ def denoisings(
     """
 
     def ours(stride: int) -> Denoiser:
-        try:
+        with said_of(""):
             config: DenoiserConfig = lookup(DenoiserConfig, "latte")(
                 latent_channels=CHANNELS[stride],
                 num_classes=0,
@@ -69,8 +69,6 @@ def denoisings(
                 attention_backend="auto",
             )
             return config.build()
-        except ValueError as error:
-            raise ConfigError(str(error)) from None
 
     def latents(stride: int) -> Tensor:
         if size % stride:

@@ -8,7 +8,7 @@ from typing import Any
 
 from pvvae import formats
 from pvvae.config.reading import read_json
-from pvvae.errors import ConfigError, shown
+from pvvae.errors import ConfigError, prefixed, shown
 from pvvae.metrics import score_catalog
 from pvvae.metrics.results import Value
 from pvvae.metrics.score_catalog import LABELS, are_labels
@@ -47,10 +47,8 @@ def read_results(path: Path) -> dict[str, Any]:
     """
     if not path.exists():
         raise ConfigError(f"{path}: no such results file")
-    try:
+    with prefixed(f"{path}: cannot be read as results"):
         data = read_json(path)
-    except ConfigError as error:
-        raise ConfigError(f"{path}: cannot be read as results: {error}") from None
     if isinstance(data, dict):
         formats.check(data, path)
     if not _has_form(data):
