@@ -1,11 +1,11 @@
 """The list of GPU checks: of the device, of training, and of inference."""
 
+from typing import Any
+
 from launchers.gpu_checks.declarations import GpuCheck, Words
 
 # --- Shared commands and bounds
 
-EQUAL = "every test passes"
-TESTED = "tolerances stand in the tests"
 OURS = "ours"
 BENCHED = "it ends; its figures are to be read"
 
@@ -17,6 +17,12 @@ def tests(*paths: str) -> Words:
     """
     named = (f"tests/{path}" for path in paths)
     return ("pytest", "-x", "--timeout", "0", "-m", "matrix or not matrix", *named)
+
+
+def measured(*, name: str, module: str, **rest: Any) -> GpuCheck:
+    """A check that the function ``name`` of a module carries out, at the sizes of its device."""
+    programs = (("measure", name, module),)
+    return GpuCheck(name=name, on_gpu=programs, on_cpu=programs, **rest)
 
 
 XL: Words = ("bench", "latte", "--depth", "28", "--batch", "4", "--bf16")
@@ -42,94 +48,83 @@ TINY_SPEEDS += ("--batch", "1", "--warmup", "0", "--rounds", "1", "--bf16", "--t
 # --- Kernels, precision and speed
 
 COMPUTING: tuple[GpuCheck, ...] = (
-    GpuCheck(
+    measured(
         name="kernels",
         asks="every attention kernel gives torch's values and gradients, for all heads and masks",
         bound="error relative to the largest value: 2e-5 in fp32, 2e-2 in bf16",
         source="roundings; launchers/doctor/attention.py",
-        on_gpu=(("measure", "kernels", "kernels"),),
-        on_cpu=(("measure", "kernels", "kernels"),),
+        module="kernels",
     ),
-    GpuCheck(
+    measured(
         name="many_sequences",
         asks="attention over more than 65,535 sequences of a few tokens, as Latte's in time",
         bound="error relative to the largest value: 2e-5 in fp32, 2e-2 in bf16",
         source="CUDA's limit of a grid's y and z; roundings",
-        on_gpu=(("measure", "many_sequences", "kernels"),),
-        on_cpu=(("measure", "many_sequences", "kernels"),),
+        module="kernels",
     ),
-    GpuCheck(
+    measured(
         name="channels_last",
         asks="the convolutional backbone with channels last in memory, and in plain order",
         bound="on a GPU, as fast at least; error at most 4 times as large",
         source="ours: else arch/cnn.py should not ask for it; launchers/gpu_checks/comparing.py",
-        on_gpu=(("measure", "channels_last", "kernels"),),
-        on_cpu=(("measure", "channels_last", "kernels"),),
+        module="kernels",
     ),
-    GpuCheck(
+    measured(
         name="i3d",
         asks="I3D's logits in fp32 are those of double precision on the CPU",
         bound="1e-4 of the largest logit",
         source="ours: FVD is given to a thousandth",
-        on_gpu=(("measure", "i3d", "kernels"),),
-        on_cpu=(("measure", "i3d", "kernels"),),
+        module="kernels",
     ),
-    GpuCheck(
+    measured(
         name="precision",
         asks="losses in fp32 and bf16 are those of double precision on the CPU",
         bound="1e-4 in fp32, 3e-2 in bf16, relative",
         source="ours: 2**-24 and 2**-9 times the depth of the tiny networks",
-        on_gpu=(("measure", "precision", "kernels"),),
-        on_cpu=(("measure", "precision", "kernels"),),
+        module="kernels",
     ),
-    GpuCheck(
+    measured(
         name="matrix_product",
         asks="the ceiling that shares of FLOP/s are of: the fastest product or convolution",
         bound="a figure",
         source=OURS,
-        on_gpu=(("measure", "matrix_product", "kernels"),),
-        on_cpu=(("measure", "matrix_product", "kernels"),),
+        module="kernels",
     ),
-    GpuCheck(
+    measured(
         name="block_causal",
         asks="each kernel's time at the groups of 17 and 65 frames, block-causal and all seen",
         bound="a figure; `auto` takes the fastest",
         source=OURS,
-        on_gpu=(("measure", "block_causal", "kernels"),),
-        on_cpu=(("measure", "block_causal", "kernels"),),
+        module="kernels",
     ),
-    GpuCheck(
+    measured(
         name="packed",
         asks="clips of several sizes in one row, by kernel: as one by one, and faster than padded",
         bound="error at most 4 times that of one by one; no slower",
         source="ours: launchers/gpu_checks/comparing.py; packing is there to be faster",
-        on_gpu=(("measure", "packed", "kernels"),),
-        on_cpu=(("measure", "packed", "kernels"),),
+        module="kernels",
     ),
-    GpuCheck(
+    measured(
         name="compiled_kernels",
         asks="compiled Transformers are one graph with each kernel, and give the same numbers",
         bound="one graph; error at most 4 times that of the network as it is",
         source="ours: launchers/gpu_checks/comparing.py",
-        on_gpu=(("measure", "compiled_kernels", "kernels"),),
-        on_cpu=(("measure", "compiled_kernels", "kernels"),),
+        module="kernels",
     ),
-    GpuCheck(
+    measured(
         name="ranks",
         asks="no process is slower than the others at the same work",
         bound="twice the median",
         source="ours: less is noise of clocks and neighbours",
-        on_gpu=(("measure", "ranks", "ranks"),),
-        on_cpu=(("measure", "ranks", "ranks"),),
+        module="ranks",
         gpus=2,
     ),
-    GpuCheck(
+    measured(
         name="all_reduce",
         asks="how fast gradients are summed up over the processes of a node, by size",
         bound="a figure; what the fabric is sold for is its bound",
         source="2 (n - 1) / n of the bytes, as NCCL's tests count",
-        on_gpu=(("measure", "all_reduce", "all_reduce"),),
-        on_cpu=(("measure", "all_reduce", "all_reduce"),),
+        module="all_reduce",
         gpus=2,
     ),
 )
@@ -145,48 +140,39 @@ TRAINING: tuple[GpuCheck, ...] = (
     GpuCheck(
         name="zero_stages",
         asks="ZeRO 0 to 3 give the same losses",
-        bound=EQUAL,
-        source=TESTED,
         on_gpu=(tests("stages/test_processes.py"),),
         on_cpu=(tests(f"{ENGINE}::test_training_equals_plain_pytorch_{AND}"),),
         gpus=2,
     ),
-    GpuCheck(
+    measured(
         name="paper_steps",
         asks="steps of cnn, vit and Latte-XL/1: batch, time, share of a matrix product, memory",
         bound="memory within 10% of `pvvae plan`",
         source=OURS,
-        on_gpu=(("measure", "paper_steps", "training"),),
-        on_cpu=(("measure", "paper_steps", "training"),),
+        module="training",
     ),
     GpuCheck(
         name="fused_adamw",
         asks="torch's fused AdamW gives the steps of plain PyTorch under each ZeRO stage",
-        bound=EQUAL,
-        source=TESTED,
         on_gpu=(tests("pvvae/engine/test_engine.py"),),
         wants="a GPU, whose kernel is another than a CPU's",
     ),
-    GpuCheck(
+    measured(
         name="muon",
         asks="Muon's iteration in bf16, and its step under each ZeRO stage on all GPUs of the node",
         bound="within 10% of double precision, or 20% at a low rank; no singular value above 1.3",
         source="ours: launchers/gpu_checks/muon.py",
-        on_gpu=(("measure", "muon", "muon"),),
-        on_cpu=(("measure", "muon", "muon"),),
+        module="muon",
     ),
     GpuCheck(
         name="fused_resume",
         asks="a checkpoint of the optimizer goes on, with its step counter",
-        bound=EQUAL,
-        source=TESTED,
         on_gpu=(tests("stages/test_resume.py"),),
         on_cpu=(tests(f"{ENGINE}::test_a_saved_engine_goes_on_as_if_it_had_not_stopped"),),
     ),
     GpuCheck(
         name="resume_equal",
         asks="a run cut in two writes the lines of one that was not",
-        bound=EQUAL,
         source="equal to the last bit",
         on_gpu=(tests("stages/test_cuts.py"),),
         on_cpu=(tests("stages/test_resume.py::test_the_averages_of_lecam_go_on_where_they_were"),),
@@ -200,21 +186,19 @@ TRAINING: tuple[GpuCheck, ...] = (
         on_gpu=(("measure", "planned_memory", "training"),),
         wants="a GPU, whose allocator counts its peak",
     ),
-    GpuCheck(
+    measured(
         name="masks_drop",
         asks="steps with a mask for each clip (`objective.drop: sample`) and `engine.overlap`",
         bound="finite losses; on a GPU, memory within 10% of `pvvae plan`",
         source="ours: launchers/gpu_checks/training.py",
-        on_gpu=(("measure", "masks_drop", "training"),),
-        on_cpu=(("measure", "masks_drop", "training"),),
+        module="training",
     ),
-    GpuCheck(
+    measured(
         name="background_checkpoints",
         asks="how long a step waits for a checkpoint, which is written in the background",
         bound="half of the time until it is on disk",
         source="ours: copies in memory are faster than files",
-        on_gpu=(("measure", "background_checkpoints", "training"),),
-        on_cpu=(("measure", "background_checkpoints", "training"),),
+        module="training",
     ),
     GpuCheck(
         name="slurm_gpus",
@@ -227,32 +211,25 @@ TRAINING: tuple[GpuCheck, ...] = (
     GpuCheck(
         name="recomputing",
         asks="recomputed segments give the losses of kept ones",
-        bound=EQUAL,
-        source=TESTED,
         on_gpu=(tests("pvvae/engine/test_segments_activation_checkpointing.py"),),
         on_cpu=(tests("pvvae/engine/test_segments_activation_checkpointing.py"),),
     ),
     GpuCheck(
         name="compile",
         asks="compiled segments give the losses of plain ones",
-        bound=EQUAL,
-        source=TESTED,
         on_gpu=(tests("pvvae/engine/test_segments.py"),),
         on_cpu=(tests(f"{COMPILE}[2-none-aot_eager]", f"{COMPILE}[3-all-aot_eager]"),),
     ),
-    GpuCheck(
+    measured(
         name="offload",
         asks="steps with the optimizer in the CPU's memory",
         bound="finite losses; on a GPU, memory within 10% of `pvvae plan`",
         source="ours: launchers/gpu_checks/training.py",
-        on_gpu=(("measure", "offload", "training"),),
-        on_cpu=(("measure", "offload", "training"),),
+        module="training",
     ),
     GpuCheck(
         name="teams",
         asks="processes that share each clip give the losses of one",
-        bound=EQUAL,
-        source=TESTED,
         on_gpu=(tests("stages/test_sequence_parallel.py"),),
         on_cpu=((*tests("pvvae/engine/test_sequence_parallel.py"), "-k", "2of2"),),
         gpus=4,
@@ -266,19 +243,16 @@ TRAINING: tuple[GpuCheck, ...] = (
         on_cpu=(("bench", "loop", "--blocks", "2"),),
         gpus=2,
     ),
-    GpuCheck(
+    measured(
         name="copied_ahead",
         asks="how long a step waits for its clips, which are copied while the one before computes",
         bound="on a GPU, half of the copy's time; bytes arrive as they were",
         source="ours: launchers/gpu_checks/training.py",
-        on_gpu=(("measure", "copied_ahead", "training"),),
-        on_cpu=(("measure", "copied_ahead", "training"),),
+        module="training",
     ),
     GpuCheck(
         name="wan_finetune",
         asks="Wan's VAE trains predictively from its checkpoint",
-        bound=EQUAL,
-        source=TESTED,
         on_cpu=(tests("stages/test_wan.py::test_it_starts_as_the_checkpoint_and_its_losses_fall"),),
         wants="the published checkpoint: configs/finetune/wan2.2/predictive.yaml, steps=20",
     ),
@@ -289,13 +263,12 @@ TRAINING: tuple[GpuCheck, ...] = (
 
 GENERATE = "stages/test_generate.py"
 USING: tuple[GpuCheck, ...] = (
-    GpuCheck(
+    measured(
         name="wan_pipeline",
         asks="frames of diffusers' WanPipeline with our VAE inside, in bf16",
         bound="error at most 4 times that of a decoder called by hand on the CPU",
         source="ours: launchers/gpu_checks/comparing.py",
-        on_gpu=(("measure", "wan_pipeline", "inference"),),
-        on_cpu=(("measure", "wan_pipeline", "inference"),),
+        module="inference",
     ),
     GpuCheck(
         name="sampling_graph",
@@ -305,21 +278,19 @@ USING: tuple[GpuCheck, ...] = (
         on_gpu=(("measure", "sampling_graph", "inference"),),
         wants="a GPU: on a CPU there are no graphs",
     ),
-    GpuCheck(
+    measured(
         name="large_clips",
         asks="chunks, tiles and an exported program of the paper's cnn, on a clip of 33x512x512",
         bound="a stream within a level of 255, a program within 1e-5",
         source="roundings; what tiles cost is a figure",
-        on_gpu=(("measure", "large_clips", "inference"),),
-        on_cpu=(("measure", "large_clips", "inference"),),
+        module="inference",
     ),
-    GpuCheck(
+    measured(
         name="onnx",
         asks="encoders and decoders exported to ONNX, run by onnxruntime on this device",
         bound="1e-4 relative, in fp32",
         source="tests/pvvae/autoencoder/export",
-        on_gpu=(("measure", "onnx", "inference"),),
-        on_cpu=(("measure", "onnx", "inference"),),
+        module="inference",
     ),
     GpuCheck(
         name="peers_of_authors",
@@ -347,8 +318,6 @@ USING: tuple[GpuCheck, ...] = (
     GpuCheck(
         name="generate",
         asks="samples are made, and how much of decoding is hidden behind denoising",
-        bound=EQUAL,
-        source=TESTED,
         on_gpu=(
             tests("stages/test_generate.py"),
             ("measure", "hidden_decoding", "inference"),
@@ -371,8 +340,6 @@ USING: tuple[GpuCheck, ...] = (
     GpuCheck(
         name="study_devices",
         asks="runs of a study are each given a GPU of their own: the logic alone, nothing computes",
-        bound=EQUAL,
-        source=TESTED,
         on_gpu=(tests("launchers/jobs/test_runner.py"),),
         on_cpu=(tests("launchers/jobs/test_runner.py"),),
         gpus=2,

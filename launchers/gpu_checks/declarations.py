@@ -46,9 +46,9 @@ class GpuCheck:
 
     name: str
     asks: str
-    bound: str
+    bound: str = "every test passes"
     """The condition for passing, in words."""
-    source: str
+    source: str = "tolerances stand in the tests"
     """Where the bound is from."""
     on_gpu: tuple[Words, ...] = ()
     """The programs to run on a GPU; empty if the check needs more, which ``wants`` then names."""

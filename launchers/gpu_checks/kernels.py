@@ -2,7 +2,6 @@
 
 import copy
 import math
-import time
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace
 from functools import partial
@@ -30,7 +29,8 @@ from launchers.gpu_checks.comparing import (
 from launchers.gpu_checks.declarations import Figure
 from pvvae import distributed
 from pvvae.engine.segments import channels_first
-from pvvae.evaluate.timing.speed import kernel_rates
+from pvvae.evaluate.timing.rounds import timed
+from pvvae.evaluate.timing.speed import kernel_rates, now
 from pvvae.metrics.i3d import I3D
 from pvvae.model import PredictiveVAE
 from pvvae.plan.counting import cast_parameters
@@ -159,15 +159,10 @@ def _inputs(
 
 def _milliseconds(kernel: Attend, inputs: tuple[Tensor, Tensor, Tensor], mask: Mask) -> float:
     """The milliseconds of the fastest of several forward passes, after one warm-up."""
-    spent = []
+    lap = timed(lambda: kernel(*inputs, mask), clock=now)
     with torch.no_grad():
-        for _ in range(ROUNDS + 1):
-            began = time.perf_counter()
-            kernel(*inputs, mask)
-            if torch.cuda.is_available():
-                torch.cuda.synchronize()
-            spent.append(time.perf_counter() - began)
-    return 1000.0 * min(spent[1:])
+        lap()  # warms up
+        return 1000.0 * min(lap() for _ in range(ROUNDS))
 
 
 # --- Compiled networks

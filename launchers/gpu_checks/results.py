@@ -4,7 +4,6 @@ Results are stored by kind of machine after each check, so that the command can 
 """
 
 import dataclasses
-import platform
 import re
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
@@ -31,23 +30,15 @@ class CheckResult:
     """CPU time, which is comparable on a shared machine. It is 0 in older results."""
 
 
-CPUS = Path("/proc/cpuinfo")
-
-
 def machine() -> str:
     """The kind of machine: its GPU, or its CPU."""
     import torch
 
+    from pvvae.evaluate.timing.speed import processor_name
+
     if torch.cuda.is_available():
         return f"{torch.cuda.device_count()} x {torch.cuda.get_device_name()}"
-    return f"CPU, {_processor()}"
-
-
-def _processor() -> str:
-    """The CPU's name as Linux tells it, or the kind of its instructions."""
-    lines = CPUS.read_text().splitlines() if CPUS.is_file() else []
-    names = [line.partition(":")[2].strip() for line in lines if line.startswith("model name")]
-    return names[0] if names else platform.machine()
+    return f"CPU, {processor_name()}"
 
 
 def read_results(path: Path) -> dict[str, dict[str, CheckResult]]:

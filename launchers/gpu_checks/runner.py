@@ -11,6 +11,7 @@ from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from pathlib import Path
 
+from launchers.bench.ratio import cpu_seconds
 from launchers.gpu_checks.checks import COMPUTING, TRAINING, USING
 from launchers.gpu_checks.declarations import NOT_POSSIBLE, GpuCheck, State, Words
 from launchers.gpu_checks.results import (
@@ -91,7 +92,7 @@ def run_checks(
 def one(check: GpuCheck, kind: str, *, seconds: float) -> CheckResult:
     """Run one check, for at most ``seconds``."""
     programs, why = programs_here(check)
-    began, used = time.monotonic(), _used()
+    began, used = time.monotonic(), cpu_seconds()
     state: State = "pass" if programs else "not possible here"
     figure = "" if programs else why
     for words in programs:
@@ -105,15 +106,9 @@ def one(check: GpuCheck, kind: str, *, seconds: float) -> CheckResult:
         bound=check.bound,
         source=check.source,
         seconds=round(time.monotonic() - began, 1),
-        cpu_seconds=round(_used() - used, 1),
+        cpu_seconds=round(cpu_seconds() - used, 1),
         machine=kind,
     )
-
-
-def _used() -> float:
-    """CPU seconds of all finished child processes and their descendants."""
-    times = os.times()
-    return times.children_user + times.children_system
 
 
 def programs_here(check: GpuCheck) -> tuple[tuple[Words, ...], str]:
