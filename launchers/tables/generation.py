@@ -266,15 +266,7 @@ def plan(config: GenerationTable, *, processes: int | None, whole: bool = False)
             sets = {**opened.sets, **config.speed}
             timed.append(shared_stage("measure_training", own / SPEED, sets, processes=1))
         rows.append(PlannedRow(name=subject.name, runs=runs, samples=made, missing=opened.missing))
-    return TablePlan(
-        kind="generation",
-        title=clips.title(config.title),
-        folder=folder,
-        commands=(*clips.commands, *commands, *timed),
-        rows=tuple(rows),
-        slurm=config.slurm,
-        stand_ins=tuple(clips.replaced),
-    )
+    return clips.plan("generation", config, [*commands, *timed], rows)
 
 
 def _samples(

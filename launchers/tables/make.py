@@ -59,9 +59,11 @@ def draw_reconstructions(plan: TablePlan, figure: FigureConfig) -> Image.Image |
         stem = "text0" if clip == TEXT else f"{clip:06d}"
         originals = rows[0].figure
         assert originals is not None
-        truth = _clip(originals / "clips" / f"{stem}_original.npy")
+        truth = np.load(originals / "clips" / f"{stem}_original.npy")
         made = [
-            _clip(row.figure / "clips" / f"{stem}_reconstruction.npy") for row in rows if row.figure
+            np.load(row.figure / "clips" / f"{stem}_reconstruction.npy")
+            for row in rows
+            if row.figure
         ]
         what = "a rendered page of text" if clip == TEXT else f"clip {clip}"
         bands += _bands(what, [truth, *made], _by_frame(figure.crops, clip))
@@ -77,7 +79,7 @@ def draw_samples(plan: TablePlan, figure: SampleFigure, data: Sequence[str]) -> 
     for name in data:
         for number in figure.samples:
             made = [
-                _clip(row.samples[name] / "clips" / f"{number:06d}.npy")
+                np.load(row.samples[name] / "clips" / f"{number:06d}.npy")
                 if name in row.samples
                 else None
                 for row in rows
@@ -112,11 +114,6 @@ def _by_frame(crops: Sequence[FigureCrop], clip: int | str) -> dict[int, Crops]:
         if number == clip:
             found[frame] = (*found.get(frame, ()), (top, left, side))
     return found
-
-
-def _clip(path: Path) -> Frames:
-    clip: Frames = np.load(path)
-    return clip
 
 
 # --- A table for the user's own VAE, without a config file

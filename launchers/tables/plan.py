@@ -216,11 +216,20 @@ class Clips:
                 "them with `pvvae data prepare SOURCE OUT`, in OUT/train and OUT/held_out"
             )
 
-    def title(self, title: str) -> str:
-        """The table's title, with a note on any data sets that were replaced."""
-        if not self.replaced:
-            return title
-        return f"{title}, on packaged real clips in place of {' and '.join(self.replaced)}"
+    def plan(
+        self, kind: Kind, config: TableConfig, commands: list[Command], rows: list[PlannedRow]
+    ) -> TablePlan:
+        """A table's plan, which first packs these clips, and names any stand-ins in its title."""
+        instead = f", on packaged real clips in place of {' and '.join(self.replaced)}"
+        return TablePlan(
+            kind=kind,
+            title=config.title + instead * bool(self.replaced),
+            folder=self.folder,
+            commands=(*self.commands, *commands),
+            rows=tuple(rows),
+            slurm=config.slurm,
+            stand_ins=tuple(self.replaced),
+        )
 
 
 def _is_there(where: str) -> bool:

@@ -93,51 +93,32 @@ def plan(config: ReconstructionTable, *, processes: int | None, whole: bool = Fa
             sets = {**opened.sets, **config.speed}
             timed.append(shared_stage("measure_reconstruction", own / SPEED, sets, processes=1))
         rows.append(PlannedRow(name=subject.name, runs=runs, figure=figure, missing=opened.missing))
-    return TablePlan(
-        kind="reconstruction",
-        title=clips.title(config.title),
-        folder=folder,
-        commands=(*clips.commands, *commands, *timed),
-        rows=tuple(rows),
-        slurm=config.slurm,
-        stand_ins=tuple(clips.replaced),
-    )
+    return clips.plan("reconstruction", config, [*commands, *timed], rows)
 
 
 def _sets(
     config: ReconstructionTable, subject: RebuildingSubject, opened: Opened, where: str, size: int
 ) -> dict[str, Any]:
     predictor = {} if subject.predictor is None else {"predictor": subject.predictor}
-    facts = {
-        "clips": where,
-        "num": config.num,
-        "seed": config.seed,
-        "frames": config.frames,
-        "height": size,
-        "width": config.width or size,
-        "manifest": _manifest(config, size),
-    }
-    return {**opened.sets, **(predictor | facts | config.evaluation)}
+    return opened.sets | predictor | _drawn(config, where, size) | config.evaluation
 
 
 def _shown(
     config: ReconstructionTable, figure: FigureConfig, opened: Opened, clips: Clips
 ) -> dict[str, Any]:
     size = config.sizes[0]
-    facts = {
-        "clips": clips.find(config.clips, side=size),
+    drawn = _drawn(config, clips.find(config.clips, side=size), size)
+    return opened.sets | drawn | {"chosen": list(figure.numbers), "pages": figure.pages}
+
+
+def _drawn(config: ReconstructionTable, where: str, size: int) -> dict[str, Any]:
+    """The keys that give all subjects the same clips of a size."""
+    return {
+        "clips": where,
         "num": config.num,
         "seed": config.seed,
         "frames": config.frames,
         "height": size,
         "width": config.width or size,
-        "manifest": _manifest(config, size),
-        "chosen": list(figure.numbers),
-        "pages": figure.pages,
+        "manifest": str(Path(config.folder) / "clips" / config.shape(size) / MANIFEST),
     }
-    return {**opened.sets, **facts}
-
-
-def _manifest(config: ReconstructionTable, size: int) -> str:
-    """The path of the list of clips. All subjects share it, so they get the same clips."""
-    return str(Path(config.folder) / "clips" / config.shape(size) / MANIFEST)
