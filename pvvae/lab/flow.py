@@ -190,10 +190,7 @@ def pooled(parts: Sequence[EndpointErrors]) -> EndpointErrors:
     """
     if not parts:
         raise ConfigError("no flow was measured")
-    total = parts[0]
-    for part in parts[1:]:
-        total = total + part
-    return total
+    return sum(parts[1:], parts[0])
 
 
 # --- RAFT

@@ -9,7 +9,6 @@ from arch.ranges import Count, Length, Number, Positive, Several, Share, Steps
 from launchers.analysis_options import add_clips, claim_pages, clips_of, sources_of, vaes_of
 from launchers.arguments import (
     GOES_ON,
-    RunCommand,
     add_command,
     add_number,
     folder_here,
@@ -30,14 +29,14 @@ if TYPE_CHECKING:
 WRITTEN = ["index.html", "analysis.json", "results.json", "table.md", "table.tex"]
 
 
-def add_trained(commands: Commands, name: str, *, help: str, more: str, run: RunCommand) -> None:
+def add_trained(commands: Commands, name: str, *, help: str, more: str) -> None:
     """Declare the subcommand of a probe that trains a head on frozen features."""
     probe = add_command(
         commands,
         name,
         help=help,
         more=more,
-        run=run,
+        run=_trained,
         interrupted=GOES_ON,
         made="{out}/index.html",
     )
@@ -80,15 +79,6 @@ def add_trained(commands: Commands, name: str, *, help: str, more: str, run: Run
 def add_shown(probe: Parser) -> None:
     """Add ``--shown``, the number of clips that the report displays."""
     add_number(probe, "--shown", Number, 6, "clips on the page")
-
-
-def claim_probe(arguments: argparse.Namespace) -> None:
-    """Mark the output folder as belonging to this probe.
-
-    Raises:
-        ConfigError: if the probe would overwrite files that are not its own.
-    """
-    claim_pages(arguments, f"probe {arguments.probe}", WRITTEN)
 
 
 def probed_sources(arguments: argparse.Namespace) -> list[list[FeatureSource]]:
@@ -139,37 +129,6 @@ def question_of(arguments: argparse.Namespace, task: ProbeTask) -> ProbeQuestion
         seeds=arguments.seeds,
         shown=arguments.shown,
     )
-
-
-def write_results(found: Sequence[Results], out: Path) -> None:
-    """Write OUT/results.json, which studies read, if only one network was probed.
-
-    Raises:
-        ConfigError: if the disk is full or not writable.
-    """
-    from pvvae.metrics.results import FILE
-
-    if len(found) == 1:
-        found[0].write(out / FILE)
-
-
-def report(sources: Sequence[Sequence[FeatureSource]], question: ProbeQuestion, out: Path) -> int:
-    """Train and test the probes, write their page and tables, and print the page's path.
-
-    Raises:
-        ConfigError: if clips or sources do not fit, or a file cannot be written.
-    """
-    from pvvae.lab.latents.analysis import forget
-    from pvvae.lab.probes.pages import write_page
-    from pvvae.lab.probes.training import probe_trained
-
-    found = probe_trained(sources, question, out)
-    text, page = write_page(found, question, out)
-    write_results([one.results for one in found], out)
-    forget(out)
-    print(text)
-    print(page)
-    return 0
 
 
 # --- The subcommands
@@ -258,21 +217,11 @@ def add(commands: Commands) -> None:
         interrupted=GOES_ON,
     )
     inner = probe.add_subparsers(required=True, metavar="WHAT", parser_class=type(probe))
-    add_trained(inner, "flow", help="probe frozen features for optical flow", more=FLOW, run=_flow)
+    add_trained(inner, "flow", help="probe frozen features for optical flow", more=FLOW)
     add_trained(
-        inner,
-        "next-frame",
-        help="probe frozen features for the next frame",
-        more=NEXT_FRAME,
-        run=_next_frame,
+        inner, "next-frame", help="probe frozen features for the next frame", more=NEXT_FRAME
     )
-    add_trained(
-        inner,
-        "tracking",
-        help="probe frozen features for point tracking",
-        more=TRACKING,
-        run=_tracking,
-    )
+    add_trained(inner, "tracking", help="probe frozen features for point tracking", more=TRACKING)
     tracers = add_command(
         inner,
         "tracers",
@@ -295,39 +244,39 @@ def add(commands: Commands) -> None:
     add_shown(tracers)
 
 
-def _flow(arguments: argparse.Namespace) -> int:
-    claim_probe(arguments)
-
-    from pvvae.lab.probes.tasks import FlowTask
-
-    sources = probed_sources(arguments)
-    return report(sources, question_of(arguments, FlowTask()), arguments.out)
-
-
-def _next_frame(arguments: argparse.Namespace) -> int:
-    claim_probe(arguments)
-
+def _trained(arguments: argparse.Namespace) -> int:
+    claim_pages(arguments, f"probe {arguments.probe}", WRITTEN)
     from pvvae.lab.probes.features import frames_seen
-    from pvvae.lab.probes.tasks import NextFrameTask
-
-    sources = probed_sources(arguments)
-    observed = frames_seen([each[0] for each in sources], arguments.frames)
-    return report(sources, question_of(arguments, NextFrameTask(observed)), arguments.out)
-
-
-def _tracking(arguments: argparse.Namespace) -> int:
-    claim_probe(arguments)
-
+    from pvvae.lab.probes.pages import write_page
+    from pvvae.lab.probes.tasks import FlowTask, NextFrameTask
     from pvvae.lab.probes.tracking import TrackingTask
+    from pvvae.lab.probes.training import probe_trained
 
     sources = probed_sources(arguments)
-    return report(sources, question_of(arguments, TrackingTask()), arguments.out)
+    task: ProbeTask = FlowTask() if arguments.probe == "flow" else TrackingTask()
+    if arguments.probe == "next-frame":
+        task = NextFrameTask(frames_seen([each[0] for each in sources], arguments.frames))
+    question = question_of(arguments, task)
+    found = probe_trained(sources, question, arguments.out)
+    return _finish([one.results for one in found], *write_page(found, question, arguments.out))
+
+
+def _finish(found: Sequence[Results], table: str, page: Path) -> int:
+    """Write the results of a single source for studies to read, drop the cache, and print."""
+    from pvvae.lab.latents.analysis import forget
+    from pvvae.metrics.results import FILE
+
+    if len(found) == 1:
+        found[0].write(page.parent / FILE)
+    forget(page.parent)
+    print(table)
+    print(page)
+    return 0
 
 
 def _tracers(arguments: argparse.Namespace) -> int:
     claim_pages(arguments, "probe tracers", WRITTEN)
 
-    from pvvae.lab.latents.analysis import forget
     from pvvae.lab.probes.pages import write_tracer_page
     from pvvae.lab.probes.tracers import TracerConfig, probe_tracers
 
@@ -341,9 +290,4 @@ def _tracers(arguments: argparse.Namespace) -> int:
         config=TracerConfig(),
         shown=arguments.shown,
     )
-    text, page = write_tracer_page(found, clips, arguments.out)
-    write_results([one.results for one in found], arguments.out)
-    forget(arguments.out)
-    print(text)
-    print(page)
-    return 0
+    return _finish([one.results for one in found], *write_tracer_page(found, clips, arguments.out))

@@ -9,6 +9,7 @@ import math
 import time
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
+from itertools import batched
 from pathlib import Path
 from typing import Any
 
@@ -132,14 +133,8 @@ class KeptLatents:
 
         Sixteen are ours: 5 MB of latents at paper size, and few calls.
         """
-        part: list[Tensor] = []
-        for row in self.rows(chosen):
-            part.append(scale.normalize(row["latent"]))
-            if len(part) == size:
-                yield torch.stack(part)
-                part = []
-        if part:
-            yield torch.stack(part)
+        for rows in batched(self.rows(chosen), size, strict=False):
+            yield torch.stack([scale.normalize(row["latent"]) for row in rows])
 
 
 def looked_at(

@@ -6,7 +6,6 @@ from collections.abc import Mapping, Sequence
 from dataclasses import asdict
 from html import escape
 from pathlib import Path
-from typing import Any
 
 import numpy as np
 from matplotlib.ticker import FuncFormatter, MaxNLocator
@@ -19,6 +18,7 @@ from pvvae.lab.predictors.analysis import RATIO, Gathered, Predictor, RatedRun, 
 from pvvae.metrics.score_catalog import HELD_OUT, SCORES
 from pvvae.pages.html_shell import Section, plot_grid, tags, wide_table, write_index
 from pvvae.pages.svg import INK, LINE, small_plot, stand_in, svg_of
+from pvvae.study.pages.tables import without_nan
 from pvvae.study.statistics.correlation import Estimate
 
 COLOURS = 6
@@ -103,7 +103,7 @@ def write_page(gathered: Gathered, found: Predictors, out: Path) -> Path:
         ConfigError: if the disk is full or refuses.
     """
     runs = [asdict(run) for run in gathered.runs]
-    numbers = {name: _plain(asdict(one)) for name, one in found.items()}
+    numbers = {name: without_nan(asdict(one)) for name, one in found.items()}
     write_json(
         out / FILE,
         {
@@ -161,13 +161,6 @@ def _words(one: Estimate) -> str:
         return "–"
     ends = "" if one.interval is None else " [{:z.2f}, {:z.2f}]".format(*one.interval)
     return f"{one.value:z.2f}{ends}".replace("-", "−")
-
-
-def _plain(value: Any) -> Any:
-    """Replace NaN with None recursively, since JSON has no NaN."""
-    if isinstance(value, Mapping):
-        return {key: _plain(each) for key, each in value.items()}
-    return None if isinstance(value, float) and math.isnan(value) else value
 
 
 def _table(found: Predictors) -> str:

@@ -297,14 +297,10 @@ def _scored(
 
 
 def _value(each: Sequence[TrackingScores | None], score: str, seed: int) -> Value:
-    known = [_score(one, score) for one in each if one is not None]
+    known = [getattr(one, score) for one in each if one is not None]
     missing = len(each) - len(known)
     note = f"{missing} of {len(each)} clips have no such points" if missing else None
     if not known:
         return Value(value=None, note=note)
     interval = mean_interval(np.array(known), seed=seed)
     return Value(value=float(np.mean(known)), interval=interval, note=note)
-
-
-def _score(one: TrackingScores, score: str) -> float:
-    return {"auc": one.auc, "delta": one.delta}[score]

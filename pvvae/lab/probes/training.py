@@ -2,7 +2,7 @@
 
 import math
 import time
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import asdict, dataclass
 from itertools import combinations
 from pathlib import Path
@@ -144,23 +144,15 @@ class KeptClips:
 
     def prepare_truths(self, title: str) -> None:
         """Compute and cache every clip's ground truth."""
-        with progress(title, len(self)) as bar:
-            for number in range(len(self)):
-                if not self.kept.has(self._key("truth", number)):
-                    truth = self.task.truth(self.clips, number, self.clips.frames(number))
-                    self.kept.keep(self._key("truth", number), {"truth": truth})
-                bar.update()
+        for number, key in self._missing(title, "truth"):
+            truth = self.task.truth(self.clips, number, self.clips.frames(number))
+            self.kept.keep(key, {"truth": truth})
 
     def prepare_rivals(self, title: str) -> None:
         """Cache each clip's errors for the baselines that need no other clips."""
-        with progress(title, len(self)) as bar:
-            for number in range(len(self)):
-                if not self.kept.has(self._key("rivals", number)):
-                    answers = self.task.rivals(self.clips.frames(number))
-                    truth = self.truth(number)
-                    errors = {name: self.task.errors(a, truth) for name, a in answers.items()}
-                    self.kept.keep(self._key("rivals", number), errors)
-                bar.update()
+        for number, key in self._missing(title, "rivals"):
+            answers, truth = self.task.rivals(self.clips.frames(number)), self.truth(number)
+            self.kept.keep(key, {name: self.task.errors(a, truth) for name, a in answers.items()})
 
     def prepare_features(self, source: FeatureSource, title: str) -> ProbeSamples:
         """Compute and cache every clip's features from one source, and return their reader.
@@ -172,13 +164,9 @@ class KeptClips:
         q, device = self.clips.question, distributed.device()
         source.check(self.seen, q.height, q.width)
         source.to(device)
-        with progress(title, len(self)) as bar:
-            for number in range(len(self)):
-                key = self._key("features", number, source.digest)
-                if not self.kept.has(key):
-                    x = to_pixels(self.task.seen(self.clips.frames(number))).to(device)
-                    self.kept.keep(key, {"features": self._features(source, x, number)})
-                bar.update()
+        for number, key in self._missing(title, "features", source.digest):
+            x = to_pixels(self.task.seen(self.clips.frames(number))).to(device)
+            self.kept.keep(key, {"features": self._features(source, x, number)})
         source.to(torch.device("cpu"))
         return ProbeSamples(
             features=lambda number: self._row("features", number, source.digest)["features"],
@@ -215,6 +203,14 @@ class KeptClips:
                 f"{source.label}: features of {self.clips.title(number)} are not finite"
             )
         return found
+
+    def _missing(self, title: str, what: str, *parts: str) -> Iterator[tuple[int, int]]:
+        """The number and the key of each clip that lacks ``what``, under a progress bar."""
+        with progress(title, len(self)) as bar:
+            for number in range(len(self)):
+                if not self.kept.has(key := self._key(what, number, *parts)):
+                    yield number, key
+                bar.update()
 
     def _key(self, what: str, number: int, *parts: str) -> int:
         digest = self.clips.drawn.chosen[number].sha256
@@ -343,13 +339,14 @@ class _Bench:
             title = f"{source.label}: {source.about}"
             read = self.train.prepare_features(source, title)
             head = self._head(source, read, seed=first)
-            sweep.append(self._mean_error(head, read))
+            sweep.append(float(self._errors(head, read, self.choosing)[:, 0].mean()))
             samples.append(read)
         best = int(np.argmin(sweep))
         source, read = candidates[best], samples[best]
         held = self.test.prepare_features(source, f"{source.label}: test")
         heads = [self._head(source, read, seed=first + n) for n in range(self.q.seeds)]
-        errors = torch.stack([self._errors(head, held) for head in heads])  # (seeds, N, scores)
+        tested = range(len(self.test))
+        errors = torch.stack([self._errors(h, held, tested) for h in heads])  # (seeds, N, scores)
         device = distributed.device()
         shown = range(min(self.q.shown, len(self.test)))
         results = Results(
@@ -384,22 +381,13 @@ class _Bench:
         head.load_state_dict(dict(self.kept.row(key)))
         return head.to(device).eval().requires_grad_(False)
 
-    def _errors(self, head: ProbeHead, samples: ProbeSamples) -> Tensor:
+    def _errors(self, head: ProbeHead, samples: ProbeSamples, clips: Sequence[int]) -> Tensor:
         """A head's scores (N, scores) on the test clips."""
         task, device = self.q.task, distributed.device()
         rows = []
-        for n in range(len(self.test)):
-            rows.append(task.errors(answered(head, samples, n, task, device), self.test.truth(n)))
+        for n in clips:
+            rows.append(task.errors(answered(head, samples, n, task, device), samples.truth(n)))
         return torch.stack(rows)
-
-    def _mean_error(self, head: ProbeHead, samples: ProbeSamples) -> float:
-        """The mean of the task's first score over the validation clips."""
-        task, device = self.q.task, distributed.device()
-        each = [
-            task.errors(answered(head, samples, n, task, device), samples.truth(n))[0]
-            for n in self.choosing
-        ]
-        return float(torch.stack(each).mean())
 
     def _metrics(
         self, errors: Tensor, source: FeatureSource, held: ProbeSamples

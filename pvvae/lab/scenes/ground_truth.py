@@ -34,14 +34,7 @@ class Truth:
     def to_bytes(self) -> bytes:
         """Bytes of a ``.npz`` whose arrays have the names of these fields."""
         file = io.BytesIO()
-        np.savez(
-            file,
-            flow=self.flow,
-            occluded=self.occluded,
-            owner=self.owner,
-            tracks=self.tracks,
-            visible=self.visible,
-        )
+        np.savez(file, **vars(self))
         return file.getvalue()
 
 
@@ -134,12 +127,9 @@ def past_flow(scene: Scene, t: int) -> NDArray[np.float64]:
 
     It is exact and uses only the past, so it gives a prediction baseline without estimation error.
     """
-    grid, moved = scene.grid, np.empty_like(scene.grid)
-    owner = foremost(scene, grid, t)
-    for number, layer in enumerate(scene.layers):
-        mine = owner == number
-        moved[mine] = grid[mine] - layer.move(grid[mine], t, t - 1)
-    return np.stack([moved.real, moved.imag], axis=-1) * scene.settings.short_side
+    grid = scene.grid
+    before = _moved(scene, grid, foremost(scene, grid, t), t, t - 1)
+    return _pairs(grid - before) * scene.settings.short_side
 
 
 def moving(scene: Scene) -> NDArray[np.bool_]:
