@@ -1,6 +1,6 @@
 """The layout of a table, shared by all formats: cells and footnotes."""
 
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field, replace
 
 from pvvae.report.tables.scores import Score
@@ -70,6 +70,11 @@ class Footnotes:
 
     def listed(self) -> tuple[tuple[str, str], ...]:
         return tuple((letter, note) for note, letter in self.letters.items())
+
+
+def line_of(cells: Iterable[str | GridCell]) -> Line:
+    """A line of cells, of which the plain ones are given as text."""
+    return Line(entries=tuple(GridCell(text=c) if isinstance(c, str) else c for c in cells))
 
 
 def upright(table: Table) -> Grid:

@@ -6,7 +6,7 @@ from pathlib import Path
 
 from matplotlib import ticker
 
-from pvvae.report.tables.grid import Grid, GridCell, Line
+from pvvae.report.tables.grid import Grid, GridCell, line_of
 from pvvae.study.analysis import Analysis, analyse, control_warnings, weak_row_warnings
 from pvvae.study.answers.claims import is_seen
 from pvvae.study.answers.cost_comparison import without_short_controls
@@ -54,24 +54,18 @@ def sweeps_grid(analysis: Analysis) -> Grid | None:
     """A table with one row for each sweep; None if the study has none."""
     if not analysis.sweeps:
         return None
-    titles = ("Row", "Stage", "Score at each rate", "Steps", "Chosen rate")
-    lines = [
-        Line(
-            entries=(
-                GridCell(text=one.cell, colour=_colour(analysis, one)),
-                GridCell(text=one.stage),
-                GridCell(text=_scores(one)),
-                GridCell(text=f"{one.choice.steps:,}"),
-                GridCell(text=f"{one.choice.rate:g}"),
-            )
+    rows = (
+        (
+            GridCell(text=one.cell, colour=_colour(analysis, one)),
+            one.stage,
+            _scores(one),
+            f"{one.choice.steps:,}",
+            f"{one.choice.rate:g}",
         )
         for one in analysis.sweeps
-    ]
-    return Grid(
-        head=Line(entries=tuple(GridCell(text=title) for title in titles)),
-        lines=tuple(lines),
-        num_labels=3,
     )
+    head = line_of(("Row", "Stage", "Score at each rate", "Steps", "Chosen rate"))
+    return Grid(head=head, lines=tuple(map(line_of, rows)), num_labels=3)
 
 
 def _scores(one: Swept) -> str:

@@ -10,7 +10,7 @@ import numpy as np
 
 from pvvae.evaluate.timing.rounds import in_words
 from pvvae.report.tables.formats import csv_table
-from pvvae.report.tables.grid import ABSENT, Footnotes, Grid, GridCell, Line
+from pvvae.report.tables.grid import ABSENT, Footnotes, Grid, GridCell, Line, line_of
 from pvvae.study.analysis import Analysis, measured_controls
 from pvvae.study.answers.claims import amount, compared_cells, ends_of, pooled_effect
 from pvvae.study.answers.cost_comparison import COSTS, shown, title
@@ -266,15 +266,8 @@ def runs_grid(analysis: Analysis) -> Grid:
         name = GridCell(text=cell.name, colour=analysis.colour(cell))
         for seed in cell.seeds:
             lines.append(_run(name, cell, seed, columns, notes))
-    head = (
-        _corner(analysis),
-        GridCell(text="Seed"),
-        GridCell(text="State"),
-        *map(_head, columns),
-        GridCell(text="Time"),
-        GridCell(text="Machine"),
-    )
-    return Grid(head=Line(entries=head), lines=tuple(lines), num_labels=3, notes=notes.listed())
+    head = (_corner(analysis), "Seed", "State", *map(_head, columns), "Time", "Machine")
+    return Grid(head=line_of(head), lines=tuple(lines), num_labels=3, notes=notes.listed())
 
 
 def state_of(outcome: Outcome | None) -> str:

@@ -420,7 +420,6 @@ def measure_scaling(
     observations: Sequence[Observation],
     *,
     seed: int = 0,
-    allow_pure: bool = True,
     target: float | None = None,
     withheld: Sequence[Observation] = (),
 ) -> Scaling:
@@ -429,7 +428,6 @@ def measure_scaling(
     Args:
         observations: the loss of each run; lower is better.
         seed: the random seed of the bootstrap.
-        allow_pure: whether a law in which no floor shows counts as a law.
         target: the loss to find the size for; None is a tenth below the largest size's.
         withheld: further runs, which count for the fall of the loss but are not fitted.
 
@@ -439,7 +437,6 @@ def measure_scaling(
     sample = sample_of(observations)
     law = sample.law()
     drawn, pure = redrawn(sample, law, seed=seed), not has_floor(sample, law)
-    unwanted = ("no floor shows",) if pure and not allow_pure else ()
     return Scaling(
         observations=tuple(in_order([*observations, *withheld])),
         floor=float(law.floors[0]),
@@ -451,7 +448,7 @@ def measure_scaling(
         fall=fall_of([*observations, *withheld]),
         rivals=against_rivals(sample, law),
         forecast=forecast_largest(observations, seed=seed),
-        degenerate=why_degenerate(sample, law, drawn) + unwanted,
+        degenerate=why_degenerate(sample, law, drawn),
         band=_band(sample, drawn),
         pure=pure,
         withheld=tuple(sorted({run.size for run in withheld})),

@@ -42,7 +42,6 @@ def test_a_pure_power_law_is_a_law_without_a_floor() -> None:
     assert found.rivals.constant is not None and found.rivals.constant > 30
     exact = measure_scaling(runs(floor=0.0))
     assert exact.pure and exact.degenerate == ()
-    assert measure_scaling(runs(floor=0.0), allow_pure=False).degenerate == ("no floor shows",)
 
 
 @pytest.mark.parametrize("seeds", [1, 3])
