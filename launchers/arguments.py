@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Any, NoReturn, get_args
 
 from arch import ranges
 from arch.ranges import Length, Pixels
+from launchers.shipped_configs import config_named
 from pvvae.addresses import is_remote
 from pvvae.errors import ConfigError
 
@@ -135,6 +136,12 @@ def add_number(
     parser.add_argument(
         name, type=number(kind), default=default, metavar=metavar, help=f"{help}; default: {shown}"
     )
+
+
+def add_config(parser: argparse.ArgumentParser, what: str, **options: Any) -> None:
+    """Add the positional argument that names a stage's config, which may be a shipped one."""
+    help = f"{what}; `pvvae configs` lists them"
+    parser.add_argument("config", type=config_named, metavar="CONFIG", help=help, **options)
 
 
 def add_blocks(parser: argparse.ArgumentParser, *, default: int, what: str) -> None:

@@ -10,9 +10,8 @@ from typing import TYPE_CHECKING, Annotated
 from humanize import naturalsize
 
 from arch.ranges import Count, Range
-from launchers.arguments import GOES_ON, add_command, add_number, add_overrides, number
+from launchers.arguments import GOES_ON, add_command, add_config, add_number, add_overrides, number
 from launchers.outputs import add_overwrite, claim_folder
-from launchers.shipped_configs import config_named
 from pvvae.errors import ConfigError
 
 if TYPE_CHECKING:
@@ -59,13 +58,7 @@ def add(commands: Commands) -> None:
         made="this machine is ready",
         then=("pvvae plan {planned}",),
     )
-    doctor.add_argument(
-        "config",
-        type=config_named,
-        nargs="?",
-        metavar="CONFIG",
-        help="check what this config needs; `pvvae configs` lists them",
-    )
+    add_config(doctor, "check what this config needs", nargs="?")
     add_overrides(doctor)
     add_number(doctor, "--nodes", Count, 1, "number of nodes like this one")
     doctor.add_argument(

@@ -5,8 +5,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from arch.ranges import Count
-from launchers.arguments import add_command, add_number, add_overrides
-from launchers.shipped_configs import config_named
+from launchers.arguments import add_command, add_config, add_number, add_overrides
 
 if TYPE_CHECKING:
     from launchers.arguments import Commands
@@ -36,12 +35,7 @@ def add(commands: Commands) -> None:
         made="{config}: tried with {processes} processes",
         then=("pvvae plan {config}", "pvvae train {config}"),
     )
-    dry.add_argument(
-        "config",
-        type=config_named,
-        metavar="CONFIG",
-        help="the config to try; `pvvae configs` lists them",
-    )
+    add_config(dry, "the config to try")
     add_overrides(dry)
     add_number(dry, "--processes", Count, 16, "processes that the simulated run has")
 

@@ -7,8 +7,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Annotated
 
 from arch.ranges import Count, Positive, Range
-from launchers.arguments import add_command, add_overrides, number
-from launchers.shipped_configs import config_named
+from launchers.arguments import add_command, add_config, add_overrides, number
 from pvvae.errors import ConfigError
 from pvvae.plan import FRACTION
 
@@ -61,12 +60,7 @@ def add(commands: Commands) -> None:
         made="planned: {config}",
         then=("pvvae train {config}",),
     )
-    plan.add_argument(
-        "config",
-        type=config_named,
-        metavar="CONFIG",
-        help="the config to plan; `pvvae configs` lists them",
-    )
+    add_config(plan, "the config to plan")
     add_overrides(plan)
     plan.add_argument(
         "--nodes",

@@ -6,9 +6,8 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from arch.ranges import Count
-from launchers.arguments import GOES_ON, add_command, add_overrides, number
+from launchers.arguments import GOES_ON, add_command, add_config, add_overrides, number
 from launchers.outputs import discard_results
-from launchers.shipped_configs import config_named
 from pvvae.config.deepspeed_file import add_deepspeed_options
 from pvvae.run.declarations import interface_of
 
@@ -50,12 +49,7 @@ def add(commands: Commands) -> None:
         run=_train,
         interrupted=GOES_ON,
     )
-    train.add_argument(
-        "config",
-        type=config_named,
-        metavar="CONFIG",
-        help="the config to run; `pvvae configs` lists them",
-    )
+    add_config(train, "the config to run")
     add_overrides(train)
     add_deepspeed_options(train)
     train.add_argument(
