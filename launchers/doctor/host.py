@@ -100,6 +100,9 @@ LEAST_MAPS = 65530
 """Linux's default for vm.max_map_count."""
 MAPS = Path("/proc/sys/vm/max_map_count")
 MEMINFO = Path("/proc/meminfo")
+VERSION_1 = ("memory.limit_in_bytes", "memory.usage_in_bytes", "total_inactive_file")
+VERSION_2 = ("memory.max", "memory.current", "inactive_file")
+"""What control groups call their limit, their use, and the cached files that they can give up."""
 
 
 @register_check("shared memory")
@@ -184,7 +187,7 @@ def available() -> int | None:
     return min([machine, *group_room(group_folder()), *version_1_room()])
 
 
-def group_room(folder: Path) -> Iterator[int]:
+def group_room(folder: Path, names: tuple[str, str, str] = VERSION_2) -> Iterator[int]:
     """The bytes left under each memory limit of a control group and its ancestors.
 
     The page cache counts as free, since it can be reclaimed (memory.stat's ``inactive_file``).
@@ -194,10 +197,10 @@ def group_room(folder: Path) -> Iterator[int]:
     """
     for each in (folder, *folder.parents):
         try:
-            most = int((each / "memory.max").read_text())
-            used = int((each / "memory.current").read_text())
+            most = int((each / names[0]).read_text())
+            used = int((each / names[1]).read_text())
             lines = (each / "memory.stat").read_text().splitlines()
-            files = int(dict(line.split() for line in lines)["inactive_file"])
+            files = int(dict(line.split() for line in lines)[names[2]])
         except OSError, KeyError, ValueError:  # "max" is no bound; the root has none of these
             continue
         yield max(most - used + files, 0)
@@ -208,10 +211,4 @@ def version_1_room() -> Iterator[int]:
     root = CGROUP / "memory"
     with suppress(OSError, IndexError):
         own = root / re.findall(r"^\d+:memory:/(.*)$", OWN_GROUP.read_text(), re.MULTILINE)[0]
-        for each in (own, *own.parents):  # a container sees its own group as the root
-            with suppress(OSError, KeyError, ValueError):
-                most = int((each / "memory.limit_in_bytes").read_text())
-                used = int((each / "memory.usage_in_bytes").read_text())
-                lines = (each / "memory.stat").read_text().splitlines()
-                files = int(dict(line.split() for line in lines)["total_inactive_file"])
-                yield max(most - used + files, 0)
+        yield from group_room(own, VERSION_1)  # a container sees its own group as the root

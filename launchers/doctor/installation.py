@@ -10,6 +10,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
 
 from packaging.requirements import Requirement
+from packaging.utils import canonicalize_name
 from packaging.version import Version
 
 from arch.offline import is_offline
@@ -84,10 +85,10 @@ def compare(
     """
     wrong = 0
     for each in required:
-        here = installed.get(normal(each.name))
+        here = installed.get(canonicalize_name(each.name))
         if here is None or not each.specifier.contains(here, prereleases=True):
             wrong += 1
-            tested = lock.get(normal(each.name))
+            tested = lock.get(canonicalize_name(each.name))
             exact = f"{each.name}=={tested}" if tested else str(each)
             yield Finding(
                 name=each.name,
@@ -95,7 +96,7 @@ def compare(
                 right=False,
                 advice=f"needs {each}: pip install '{exact}'",
             )
-    names = sorted({normal(each.name) for each in required})
+    names = sorted({canonicalize_name(each.name) for each in required})
     others = [n for n in names if n in lock and n in installed and _differ(lock[n], installed[n])]
     told = ", ".join(f"{name} {installed[name]} (tested {lock[name]})" for name in others)
     if not wrong and not lock:
@@ -122,7 +123,7 @@ def unmet(
         installed: versions that are here, by normal name.
     """
     for name, required in needs.items():
-        here = {each: installed.get(normal(each.name)) for each in required}
+        here = {each: installed.get(canonicalize_name(each.name)) for each in required}
         others = [
             f"wants {each}, here is {version}"
             for each, version in here.items()
@@ -140,12 +141,7 @@ def unmet(
 def read_lock(text: str) -> dict[str, str]:
     """Parse lock file lines like ``torch==2.16.0  # note`` into versions by normalized name."""
     found = re.findall(r"^([\w.-]+)==([^\s#;]+)", text, flags=re.MULTILINE)
-    return {normal(name): version for name, version in found}
-
-
-def normal(name: str) -> str:
-    """Normalize a package name, as package indexes do (PEP 503)."""
-    return re.sub(r"[-_.]+", "-", name).lower()
+    return {canonicalize_name(name): version for name, version in found}
 
 
 def _differ(tested: str, here: str) -> bool:
@@ -167,7 +163,7 @@ def _required(package: str = "pvvae") -> list[Requirement]:
 
 def _installed() -> dict[str, str]:
     here = importlib.metadata.distributions()
-    return {normal(d.metadata["Name"]): d.version for d in here if d.metadata["Name"]}
+    return {canonicalize_name(d.metadata["Name"]): d.version for d in here if d.metadata["Name"]}
 
 
 @register_check("weights")

@@ -2,7 +2,7 @@
 
 from packaging.requirements import Requirement
 
-from launchers.doctor.installation import LOCKS, compare, headers, normal, read_lock, unmet
+from launchers.doctor.installation import LOCKS, compare, headers, read_lock, unmet
 from tests.support.processes import ROOT
 
 LOCK = {"torch": "2.13.0", "webdataset": "1.0.2"}
@@ -14,7 +14,6 @@ def test_a_lock_is_read_by_normal_names():
     assert read_lock(text) == {"torch": "2.13.0", "import-linter": "2.16"}
     shipped = {k: v for name in LOCKS for k, v in read_lock((ROOT / name).read_text()).items()}
     assert shipped.keys() >= {"torch", "deepspeed", "numpy"}
-    assert normal("Foo__bar.baz") == "foo-bar-baz"
 
 
 def test_what_is_too_old_or_missing_has_the_line_that_mends_it():
