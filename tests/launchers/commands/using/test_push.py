@@ -98,6 +98,16 @@ def test_a_dry_run_shows_the_card_and_sends_nothing(
     assert re.search(r"diffusion_pytorch_model.safetensors: \d+ Bytes", out)
 
 
+def test_a_password_that_a_run_began_with_is_not_in_its_card(vae_run, capsys):
+    address = "sftp://me:hunter2@store/train"
+    plain = read_config(vae_run) | {"data": {"train": address}}
+    (vae_run / "config.yaml").write_text(yaml.safe_dump(plain))
+    (vae_run / "provenance.json").write_text(f'{{"command": "stages a.yaml data.train={address}"}}')
+    assert cli.main(["push", str(vae_run), "someone/toy", "--dry-run"]) == 0
+    card = capsys.readouterr().out
+    assert "@store/train" in card and "hunter2" not in card
+
+
 def test_a_repository_without_an_owner_is_one_line(
     vae_run: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:

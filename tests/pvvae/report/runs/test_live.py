@@ -68,6 +68,7 @@ def test_nothing_else_is_served(path: str, server) -> None:
 
 
 def test_another_user_of_the_machine_sees_nothing(server, runs):
+    assert ask(server, "/", root="/")[0] == 403  # all that such a user can find is the port
     with serve(runs) as other:
         roots = ("/", other.root, server.root[:-2])
     assert {ask(server, path, root=root)[0] for root in roots for path in ("/", "/state")} == {403}
