@@ -2,6 +2,7 @@
 
 import argparse
 import os
+from dataclasses import asdict
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -170,7 +171,6 @@ def _run(arguments: argparse.Namespace) -> int:
     if arguments.check == "headers":
         arguments.usual = {}  # cuts are only seen in frames; the report says so
     clips = chosen_clips(arguments)
-    settings = clips.settings
     processes = arguments.processes or visible_cores()
     begun = arguments.out.is_dir() and any(arguments.out.iterdir())  # its clips have a size
 
@@ -187,21 +187,7 @@ def _run(arguments: argparse.Namespace) -> int:
         lambda on_progress: pack(
             arguments.source,
             arguments.out,
-            frames=settings.frames,
-            stride=settings.stride,
-            short_side=settings.short_side,
-            min_side=settings.min_side,
-            max_clips_per_video=settings.max_clips_per_video,
-            shards=settings.shards,
-            clips_per_shard=settings.clips_per_shard,
-            fps=settings.fps,
-            store=settings.store,
-            group=settings.group,
-            quality=settings.quality,
-            drop_cuts=settings.drop_cuts,
-            enlarge=settings.enlarge,
-            fast_decode=settings.fast_decode,
-            aligned_chroma=settings.aligned_chroma,
+            **asdict(clips.settings),
             held_out=arguments.held_out,
             held_out_fraction=arguments.held_out_fraction,
             drop_copies=arguments.drop_copies,

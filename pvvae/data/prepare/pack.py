@@ -8,6 +8,7 @@ alone, a kill costs each process one unit, and a broken video leaves no clips be
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from pathlib import Path
+from typing import Any
 
 from pvvae.data.prepare.cooperation import folder_lock, forget_headers, read_headers_of_all
 from pvvae.data.prepare.duplicates import alike
@@ -25,7 +26,7 @@ from pvvae.data.prepare.report import (
     folder_report,
     unseen_classes,
 )
-from pvvae.data.prepare.settings import PackSettings, Store
+from pvvae.data.prepare.settings import ENCODING, PackSettings
 from pvvae.data.prepare.sources import Check, FoundSources, Only, Source
 from pvvae.data.prepare.splitting import (
     Sides,
@@ -57,21 +58,6 @@ def pack(
     source: Path | str | Sequence[Source],
     out: Path | str,
     *,
-    frames: int = PackSettings.frames,
-    stride: int = PackSettings.stride,
-    short_side: int = PackSettings.short_side,
-    min_side: int | None = None,
-    max_clips_per_video: int | None = None,
-    shards: int = PackSettings.shards,
-    clips_per_shard: int = PackSettings.clips_per_shard,
-    fps: float | None = None,
-    store: Store = PackSettings.store,
-    group: int = PackSettings.group,
-    quality: int = PackSettings.quality,
-    drop_cuts: bool = False,
-    enlarge: bool = True,
-    fast_decode: bool | None = None,
-    aligned_chroma: bool | None = None,
     held_out: Sequence[str] = (),
     held_out_fraction: float | None = 0.0,
     drop_copies: bool = False,
@@ -88,6 +74,7 @@ def pack(
     on_headers: Callable[[Sequence[Header]], None] = lambda headers: None,
     on_forecast: Callable[[Forecast], None] = lambda forecast: None,
     on_progress: Callable[[int, int], None] = lambda done, total: None,
+    **chosen: Any,
 ) -> PackReport:
     """Pack ``source`` into ``out``, or into ``out/train`` and ``out/held_out``.
 
@@ -119,33 +106,19 @@ def pack(
             written; what it raises ends the call.
         on_forecast: called with the estimate of the size, once it is known to fit on the disk.
         on_progress: called with the number of sources that were read, and of all.
+        chosen: fields of :class:`PackSettings`.
 
     Raises:
         ConfigError: if there is nothing to pack, ``out`` holds something else, it cannot be
             written (a full disk leaves whole shards only), or headers do not tell what is asked.
     """
     out = Path(out)
-    if fast_decode is None and store == "video":
-        fast_decode = was_begun_with(out, "fast_decode")
-    if aligned_chroma is None and store == "video":
-        aligned_chroma = was_begun_with(out, "aligned_chroma")
-    settings = PackSettings(
-        frames=frames,
-        stride=stride,
-        short_side=short_side,
-        min_side=min_side,
-        max_clips_per_video=max_clips_per_video,
-        fps=fps,
-        store=store,
-        group=group,
-        quality=quality,
-        drop_cuts=drop_cuts,
-        shards=shards,
-        clips_per_shard=clips_per_shard,
-        enlarge=enlarge,
-        fast_decode=fast_decode if store == "video" else None,
-        aligned_chroma=aligned_chroma if store == "video" else None,
-    )
+    for key in ENCODING:
+        if chosen.get("store") != "video":
+            chosen[key] = None
+        elif chosen.get(key) is None:
+            chosen[key] = was_begun_with(out, key)
+    settings = PackSettings(**chosen)
     if check == "headers" and (settings.store != "file" or settings.drop_cuts):
         asked = "--drop-cuts" if settings.store == "file" else f"--store {settings.store}"
         raise ConfigError(f"--check headers: only with --store file; {asked} decodes every video")
