@@ -64,8 +64,7 @@ def test_only_clips_that_name_no_side_are_mirrored_and_all_captions_are_drawn(ki
 def test_latents_that_an_earlier_release_mirrored_are_named(capsys):
     train("latents")
     CachedLatents(Path("runs/latents"), demand(text=False))
-    said = capsys.readouterr().err
-    assert "flips: 2 of 3 clips" in said and "but clips are mirrored" not in said
+    assert "but clips are mirrored" not in capsys.readouterr().err
     Path("runs/latents", MIRRORING_FILE).unlink()
     CachedLatents(Path("runs/latents"), demand(text=False))
     assert "'move_left' says left or right, but clips are mirrored" in capsys.readouterr().err

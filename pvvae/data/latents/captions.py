@@ -19,7 +19,7 @@ from safetensors.numpy import save_file
 from pvvae import formats
 from pvvae.config.reading import expected_form
 from pvvae.data.latents.shards import LatentDataset
-from pvvae.data.mirroring import is_sided, names_a_side
+from pvvae.data.mirroring import names_a_side
 from pvvae.data.shards.index import ShardIndex
 from pvvae.data.shards.samples import SEPARATOR, SEVERAL, packed, unpacked
 from pvvae.data.validation_clips import clip_id
@@ -138,20 +138,12 @@ def _looked_up(latents: LatentDataset, index: ShardIndex) -> LatentCaptions:
 MIRRORING_FILE = "mirroring.json"
 """The file with the digest of the captions that decided which clips stayed unmirrored (those that
 say left or right), since captions may be edited later."""
-EXAMINED = 2000
-"""The approximate number of clips that are sampled to report how many stay unmirrored."""
 REMEDY = "extract the latents again into a new run, which leaves those unmirrored"
 
 
 def begin_mirroring(run: Path, index: ShardIndex) -> None:
-    """Record a new extraction's caption digest, and report how many clips stay unmirrored."""
+    """Record a new extraction's caption digest."""
     write_json(run / MIRRORING_FILE, {"captions": index.captions_digest} | formats.stamp())
-    examined = range(0, len(index), max(len(index) // EXAMINED, 1))
-    if sided := sum(is_sided(index, index.sample(i)) for i in examined):
-        say(
-            f"flips: {sided:,} of {len(examined):,} clips examined have a class or caption that "
-            "says left or right, so their copies are not mirrored"
-        )
 
 
 def may_contradict_captions(run: Path) -> bool:
