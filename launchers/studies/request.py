@@ -48,6 +48,7 @@ from pvvae.study.runs.journal import Journal
 from pvvae.study.runs.network_facts import (
     uncounted_networks,
     unequal_compression,
+    unequal_given_frames,
     unequal_parameters,
 )
 from pvvae.study.runs.rate_choice import stored_choice
@@ -121,6 +122,8 @@ class StudyRequest:
     journal: Journal
     notes: tuple[str, ...] = ()
     """What the user should know about how the variables and budgets were applied."""
+    flaws: tuple[str, ...] = ()
+    """Those of the notes that make its comparison unfair, for which a new study is refused."""
     problems: tuple[str, ...] = ()
     """What is wrong with the videos; the study can be planned and reported, but not run."""
     gpu: str | None = None
@@ -437,10 +440,11 @@ def _read(
         _check_plugin_measures(study, whole)
     except ConfigError as error:
         raise ConfigError(mistake_in_network_file(study, error) or f"{path}: {error}") from None
-    caveats = _uncounted_optimizer(study, whole, counted=sets_of.count_optimizer)
-    caveats += uncounted_networks(study, whole.cells)
-    caveats += unequal_compression(study, whole.cells)
-    caveats += unequal_parameters(study, whole.cells) if equal == "parameters" else []
+    flaws = _uncounted_optimizer(study, whole, counted=sets_of.count_optimizer)
+    flaws += unequal_compression(study, whole.cells)
+    flaws += unequal_parameters(study, whole.cells) if equal == "parameters" else []
+    flaws += unequal_given_frames(study, whole.cells)
+    caveats = [*flaws, *uncounted_networks(study, whole.cells)]
     note = " ".join([*caveats, study.note]).strip()
     study = replace(study, count_optimizer=sets_of.count_optimizer, note=note)
     cells = _chosen([c for c in whole.cells if c.seed in chosen], only)
@@ -459,6 +463,7 @@ def _read(
         whole=whole,
         journal=Journal(Path(study.folder), shared=taken(study, whole)),
         notes=(*(recipe.notes if recipe else ()), *partly, *caveats),
+        flaws=tuple(flaws),
         problems=tuple(problems),
         gpu=recipe.gpu if recipe else None,
         counts=dict(sets_of.counts),

@@ -25,6 +25,8 @@ class NetworkFacts:
     """A VAE's strides and channels, such as ``t4s16c64``."""
     compression: float = 0.0
     """The pixel values for each latent value of a VAE."""
+    group: int = 1
+    """The frames that a VAE turns into one latent frame."""
 
 
 def facts_of(network: Mapping[str, Any], *, key: str = "backbone") -> NetworkFacts | None:
@@ -61,6 +63,7 @@ def _built(key: str, family: Any, network: str, kind: Any) -> NetworkFacts:
         parameters=parameters,
         latent=built.latent_config,
         compression=pixels / built.latent_channels,
+        group=built.stride.time,
     )
 
 
@@ -121,6 +124,23 @@ def unequal_compression(study: Study, cells: Sequence[Trial]) -> list[str]:
     return [
         f"The rows compress the videos differently: {'; '.join(each)}. More latent values make "
         f"reconstruction easier, so the scores do not compare the networks alone.{remedy}"
+    ]
+
+
+def unequal_given_frames(study: Study, cells: Sequence[Trial]) -> list[str]:
+    """A warning if the rows' time strides make them continue clips from different frames."""
+    given: dict[str, set[int]] = {}
+    for cell in cells:
+        for stage, task in cell.runs.items():
+            if task.plain.get("stage") == "evaluate_continuation" and (
+                facts := row_facts(study, cell)
+            ):
+                given.setdefault(stage, set()).add(1 + (task.plain["known"] - 1) * facts.group)
+    return [
+        f"In stage {stage}, the rows continue clips from {listed(list(map(str, sorted(frames))))} "
+        "frames, so their scores do not compare. Set `known` in each row to give the same frames."
+        for stage, frames in given.items()
+        if len(frames) > 1
     ]
 
 

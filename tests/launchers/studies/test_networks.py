@@ -119,6 +119,23 @@ def test_an_edit_of_a_plugin_changes_only_the_runs_that_use_it(plugins, uncounte
     assert cells(asked)["vit"].runs["rebuilt"].plain["plugins"] == []
 
 
+def test_rows_that_continue_other_frames_are_a_flaw(uncounted):
+    rows = "fine: {vae: {latent: t4s8c16}}, coarse: {vae: {latent: t8s8c16}, continued: {known: K}}"
+    text = f"""
+        extends: {CONFIGS}/studies/backbones.yaml
+        stages:
+          continued:
+            config: configs/shared/evaluate_continuation.yaml
+            set: {{latte: $latte, vae: $vae, known: 3, clips: "{{held_out}}"}}
+        factors: {{time: {{{rows}}}}}
+    """
+    words = "networks=[vit]", "include=latte", "stages.images=null"
+    Path("strides.yaml").write_text(text.replace("known: K", "known: 3"))
+    assert "from 9 and 17 frames" in ask(*words, file=Path("strides.yaml")).flaws[0]
+    Path("strides.yaml").write_text(text.replace("known: K", "known: 2"))
+    assert not ask(*words, file=Path("strides.yaml")).flaws
+
+
 def test_equal_steps_also_equal_the_batches():
     runs = [cell.runs["vae"].plain for cell in cells(ask("equal=steps")).values()]
     assert [run["backbone"]["name"] for run in runs] == ["cnn", "vit"]
