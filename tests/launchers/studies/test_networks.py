@@ -127,6 +127,7 @@ def test_rows_that_continue_other_frames_are_a_flaw(uncounted):
           continued:
             config: configs/shared/evaluate_continuation.yaml
             set: {{latte: $latte, vae: $vae, known: 3, clips: "{{held_out}}"}}
+        measures: {{future: {{stage: continued, value: future_mse}}}}
         factors: {{time: {{{rows}}}}}
     """
     words = "networks=[vit]", "include=latte", "stages.images=null"
