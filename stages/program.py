@@ -15,7 +15,15 @@ import stages
 from arch.registry import file_name, load_plugin
 from pvvae import config as codec
 from pvvae.config.codec import with_defaults
-from pvvae.config.layers import Change, config_changes, found_at, merged, typed_changes
+from pvvae.config.layers import (
+    INTERVAL,
+    Change,
+    config_changes,
+    exact_interval,
+    found_at,
+    merged,
+    typed_changes,
+)
 from pvvae.errors import PASSWORD, ConfigError, one_line
 from pvvae.run.completeness import FINISHED, lost_weights
 from pvvae.run.data_seen import value_at
@@ -32,6 +40,7 @@ from pvvae.run.resume import (
     stored_settings,
 )
 from pvvae.run.trust import checked_config
+from pvvae.stored import begun
 from pvvae.stored.runs import migrate
 
 _NOT_STAGES = ("program", "__main__")
@@ -60,7 +69,7 @@ def load(path: Path, overrides: Sequence[str]) -> tuple[Callable[[Any], None], A
         ConfigError: for anything wrong with the file or the overrides.
     """
     data, sets = _read_yaml(path), codec.read_overrides(overrides)
-    return decode(_with_own_rate(merged(data, typed_changes(sets)).plain, path, sets)[0], path)
+    return decode(_with_derived(merged(data, typed_changes(sets)).plain, path, sets)[0], path)
 
 
 def stored_config(run: Path, overrides: Sequence[str] = ()) -> Any:
@@ -116,19 +125,23 @@ def resume(path: Path, sets: Mapping[str, Any]) -> Start:
     data, request = _read(path, sets)
     folder = Path(str(data.get("run")))
     if not is_begun(folder):
-        data, note = _with_own_rate(data, path, sets)
+        data, note = _with_derived(data, path, sets)
         run, config = decode(data, path)
         return Start(run=run, config=config, request=request, note=note)
     stated = data
     with suppress(ConfigError):  # the run may have begun with a rate that is refused today
-        data = _with_own_rate(data, path, sets)[0]
+        data = _with_derived(data, path, sets)[0]
     try:
         current = resolved(decode(data, path)[1])
     except ConfigError:  # the overrides may be valid only with the run's stored settings
         current = data
     settings = stored_settings(folder, current, path, request)
     stored = read_config(folder)
-    if data != stated and value_at(stored, "optimizer.name") == value_at(data, "optimizer.name"):
+    if begun.former_releases([folder / PROVENANCE]):
+        with suppress(ConfigError):
+            settings = codec.apply_values(settings, former_blocks(path, sets))
+    is_derived = found_at(data, "optimizer") != found_at(stated, "optimizer")
+    if is_derived and value_at(stored, "optimizer.name") == value_at(data, "optimizer.name"):
         settings = codec.apply_values(settings, {"optimizer.lr": value_at(stored, "optimizer.lr")})
     run, config = decode(migrate(folder, settings), path)
     kept = codec.differences(resolved(config), with_defaults(current, config))
@@ -139,13 +152,32 @@ def resume(path: Path, sets: Mapping[str, Any]) -> Start:
     return Start(run=run, config=config, request=request, note=one_line(note) if kept else "")
 
 
-def _with_own_rate(
+def _with_derived(
     data: dict[str, Any], path: Path, sets: Mapping[str, Any]
 ) -> tuple[dict[str, Any], str]:
+    """The config with the values that depend on who gave others, and a line for the user."""
+    changes = [*changes_in(path), *typed_changes(sets)]
+    if exact := exact_interval(changes, data):
+        from pvvae.training.loop import LoopConfig  # imports torch
+
+        if found_at(data, INTERVAL) == LoopConfig.checkpoint_every:  # any other is exact anyway
+            data = codec.apply_values(data, exact)
     if not isinstance(found_at(data, "optimizer.name"), str):
         return data, ""
-    change, note = own_rate(data, path, [*changes_in(path), *typed_changes(sets)])
+    change, note = own_rate(data, path, changes)
     return codec.apply_values(data, change.sets), note
+
+
+def former_blocks(path: Path, sets: Mapping[str, Any]) -> dict[str, Any]:
+    """The overrides that complete a stage's blocks as before 0.10.0, or as its run has them.
+
+    Raises:
+        ConfigError: for anything wrong with the file or the overrides.
+    """
+    data = _with_derived(_read(path, sets)[0], path, sets)[0]
+    former, folder = begun.former_blocks(data, decode(data, path)[1]), Path(str(data.get("run")))
+    stored = read_config(folder) if former and is_begun(folder) else None
+    return {key: value_at(stored, key) for key in former} if stored else former
 
 
 def changes_in(path: Path) -> list[Change]:

@@ -40,7 +40,7 @@ set:                           # keys as on the command line: for every stage th
   objective: {weight_lpips: 0.0, weight_gan: 0.0, lpips_net: alex}  # only the decoder's fine-tuning pays for these losses
   optimizer: {name: muon, lr: 8e-3, warmup: 30, schedule: cooldown, cooldown: 0.5}
   engine: {precision: fp32, activation_checkpointing: none}
-  discriminator_engine: {precision: fp32}
+  discriminator_engine: {zero_stage: 2, precision: fp32}
   loop: {log_every: 100, evaluate_every: 500, checkpoint_every: 500}
   image_pretrain:
     steps: 100

@@ -9,7 +9,7 @@ without_gpus:
   workers: 0
   data: {workers: 0}
   engine: {precision: fp32}
-  discriminator_engine: {precision: fp32}
+  discriminator_engine: {zero_stage: 2, precision: fp32}
 networks:
   cnn:                         # on 32 pixels, since its steps cost more and it memorises more slowly
     backbone:

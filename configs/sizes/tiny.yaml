@@ -35,7 +35,7 @@ set:                           # keys as on the command line: for every stage th
   optimizer: {lr: 1e-3, warmup: 30}
   discriminator_optimizer: {lr: 2e-4, warmup: 10}
   engine: {precision: fp32, activation_checkpointing: none}
-  discriminator_engine: {precision: fp32}
+  discriminator_engine: {zero_stage: 2, precision: fp32}
   loop: {log_every: 20, evaluate_every: 100, checkpoint_every: 100}
   image_pretrain:
     steps: 300

@@ -26,5 +26,5 @@ times: logit_normal
 time_shift: 1280                             # a shift of 4 at 17 x 128 x 128; at 16, samples are the mean of a scene
 sampler: {steps: 20, time_shift: 1280}
 optimizer: {lr: 4e-3, betas: [0.9, 0.99], weight_decay: 0.01, schedule: cosine, final_ratio: 0.02, warmup: 40}
-engine: {zero_stage: 0, precision: fp32}
+engine: {zero_stage: 0, precision: fp32, ema_decay: null}
 loop: {log_every: 100, evaluate_every: 1000, checkpoint_every: 1000}

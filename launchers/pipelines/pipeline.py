@@ -20,7 +20,7 @@ import traceback
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass, field, fields, replace
-from functools import cached_property, partial
+from functools import cache, cached_property, partial
 from pathlib import Path
 from typing import Any
 
@@ -44,8 +44,8 @@ from launchers.recipe.recipe import RecipeRequest, is_variable
 from launchers.recipe.sizes import MOST_GPUS, Size, read_size
 from launchers.slurm.queue import last_line
 from pvvae import config as codec
-from pvvae.config.codec import shipped_name
-from pvvae.config.layers import Change, config_files, file_change, overrulings, typed_changes
+from pvvae.config.authors import ConfigFile, config_files
+from pvvae.config.layers import Change, file_change, overrulings, typed_changes
 from pvvae.config.overrides import dotted, write_override
 from pvvae.errors import ConfigError, one_line
 from pvvae.files import write_json
@@ -55,7 +55,7 @@ from pvvae.run.folder import is_begun, is_finished
 from pvvae.run.outdated import why_outdated
 from pvvae.run.processes import STOPPED
 from pvvae.run.progress import LOG, PLACE, log_line
-from pvvae.run.resume import forbidden_changes
+from pvvae.run.resume import averaging_from_start, forbidden_changes
 from pvvae.stored import begun
 from pvvae.stored.steps import Release
 from pvvae.study.runs.journal import JOURNAL, Attempt, Journal
@@ -128,8 +128,9 @@ def adapt(
     stages, target = _stages(commands), folder
     size = read_size(chosen.get("size") or "full")
     ends.check_start(chosen, is_test=size.overfit)
+    stages = ends.with_model(stages, chosen)
     if chosen:
-        target = folder.with_name(recipe_name(stages, chosen))
+        target = folder.with_name(recipe_name(stages, chosen) + ends.label_of(chosen))
     if chosen and not size.overfit:  # that test measures step 0 itself
         controls = partial(_with_controls, size=size)
         stages = resolve(stages, [Rule("design", "the paper has no figures to compare", controls)])
@@ -470,32 +471,53 @@ def read_pipeline(path: Path, overrides: Sequence[str] = (), *, on_slurm: bool =
         ConfigError: if the file cannot be read as a pipeline, or has words that no command has; or
             for an override that nothing takes.
     """
-    read = partial(_read, path, on_slurm=on_slurm)
-    pipeline = read(overrides)
-    stages = [one for one in pipeline.commands if isinstance(one, StageCommand)]
-    if not (releases := begun.former_releases(run / PROVENANCE for run in _begun_runs(stages))):
+
+    @cache
+    def read(*words: str) -> Pipeline:
+        with begun.under_rules(words) as others:
+            return _read(path, others, on_slurm=on_slurm)
+
+    pipeline = read(*overrides)
+    if not (releases := begun.former_releases(run / PROVENANCE for run in _begun_runs(pipeline))):
         return pipeline
 
     def words_of(release: Release) -> list[str]:
-        return [*overrides, *begun.former_values(_overrulings(stages), release)]
+        words = [*overrides, begun.BY_PLACE]
+        words = words if read(*words).commands != pipeline.commands else words[:-1]
+        return [*words, *begun.former_values(_overrulings(read(*words)), release)]
 
-    words = begun.as_begun(overrides, releases, words_of, lambda words: _runs_kept(read(words)))
-    if list(words) == list(overrides):
-        return pipeline
-    then = read(words)
-    return replace(then, notes=(*then.notes, begun.note(then.folder, overrides, words)))
+    words = begun.as_begun(overrides, releases, words_of, lambda words: _runs_kept(read(*words)))
+    then, said = read(*words), list(words)
+    commands = [_with_former_defaults(one, said) for one in then.commands]
+    notes = [begun.note(then.folder, overrides, said)] if said != list(overrides) else []
+    return replace(then, commands=commands, notes=(*then.notes, *notes))
 
 
-def _begun_runs(stages: Sequence[StageCommand]) -> Iterator[Path]:
-    for stage in stages:
+def _with_former_defaults(command: Command, said: list[str]) -> Command:
+    """A stage with the defaults of an earlier release. Those of a new run are added to ``said``."""
+    if not isinstance(command, StageCommand):
+        return command
+    with suppress(ConfigError):  # its job reports a config that cannot be read
+        sets = program.former_blocks(command.config, command.sets)
+        plain = program.resolved(replace(command, sets={**command.sets, **sets}).load())
+        sets |= averaging_from_start(plain, run := Path(plain["run"]))
+        if not is_begun(run):
+            said += [write_override(f"{run.name}.{key}", value) for key, value in sets.items()]
+        changes = (*command.changes, Change("derived", "the release that began it", sets))
+        return replace(command, sets={**command.sets, **sets}, changes=changes)
+    return command
+
+
+def _begun_runs(pipeline: Pipeline) -> Iterator[Path]:
+    for stage in (one for one in pipeline.commands if isinstance(one, StageCommand)):
         with suppress(ConfigError):  # its job reports a config that cannot be read
             if is_begun(run := program.run_folder(stage.config, stage.sets)):
                 yield run
 
 
-def _overrulings(stages: Sequence[StageCommand]) -> Iterator[Change]:
+def _overrulings(pipeline: Pipeline) -> Iterator[Change]:
     """The changes that overrule values of ours, by the pipeline's overrides that restore those."""
-    for stage in stages:
+    for stage in (one for one in pipeline.commands if isinstance(one, StageCommand)):
         with suppress(ConfigError):
             # Without a size, a stage chooses its optimizer's rate when it starts.
             plain = codec.apply_values(codec.read_yaml(stage.config), stage.sets)
@@ -544,7 +566,7 @@ def _read(path: Path, overrides: Sequence[str], *, on_slurm: bool) -> Pipeline:
             )
     _check_box(file.without_box)
     files = config_files(path)
-    source = next((one for one, keys in files[::-1] if "commands" in keys), path)
+    source = next((one for one in files[::-1] if "commands" in one.data), files[-1])
     pipeline = Pipeline(
         path=path,
         commands=[_from_file(read_command(words[1:]), source) for words in lines],
@@ -561,7 +583,8 @@ def _read(path: Path, overrides: Sequence[str], *, on_slurm: bool) -> Pipeline:
     if others:
         stated = codec.apply_overrides({"slurm": {}}, own)["slurm"]
         if file.sized and any(word.startswith("size=") for word in others):
-            stated = _users_resources(files) | stated
+            mine = [one.data.get("slurm") or {} for one in files if one.author == "user"]
+            stated = {key: value for slurm in mine for key, value in slurm.items()} | stated
         pipeline = _adapted(pipeline, others, sized=file.sized, slurm=stated, on_slurm=on_slurm)
     if file.until is not None:
         pipeline = _until(pipeline, file.until)
@@ -587,17 +610,10 @@ def _recipe_words(
     ]
 
 
-def _from_file(command: Command, file: Path) -> Command:
+def _from_file(command: Command, file: ConfigFile) -> Command:
     if not isinstance(command, StageCommand):
         return command
     return replace(command, changes=(file_change("design", file, command.sets),))
-
-
-def _users_resources(files: Sequence[tuple[Path, dict[str, Any]]]) -> dict[str, Any]:
-    """The options of sbatch in the user's files that are not just copies of the paper's."""
-    papers = read_size("full").slurm
-    own = (keys.get("slurm") or {} for file, keys in files if not shipped_name(file))
-    return {key: value for slurm in own for key, value in slurm.items() if papers.get(key) != value}
 
 
 def _tuned(pipeline: Pipeline) -> Pipeline:

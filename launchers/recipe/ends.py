@@ -3,10 +3,11 @@
 import re
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
+from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
-from launchers.recipe.keys import Stage, keys_for
+from launchers.recipe.keys import Model, Stage, keys_for
 from pvvae import config as codec
 from pvvae.config.layers import Change
 from pvvae.errors import ConfigError, prefixed, quoted
@@ -51,6 +52,20 @@ def model_label(model: str) -> str:
     return re.sub(r"[^\w-]+", "_", model.removeprefix("hub:"))[-60:].strip("_")
 
 
+def label_of(variables: Mapping[str, str]) -> str:
+    """The ending of a folder's name that says from which model its pipeline starts, if any."""
+    words = {INIT: "from", VAE: "on"}.items()
+    return "".join(f"_{word}_{model_label(variables[n])}" for n, word in words if n in variables)
+
+
+def with_model(stages: Sequence[Stage], variables: Mapping[str, str]) -> list[Stage]:
+    """The stages with the trained VAE that ``init=`` names, if it is given."""
+    if (name := variables.get(INIT)) is None:
+        return list(stages)
+    model = Model(f"{INIT}={name}", network_of(name), _stored(name).get("discriminator"))
+    return [replace(stage, model=model) for stage in stages]
+
+
 def network_of(model: str) -> dict[str, Any]:
     """The keys with which a stage builds the network of a trained VAE.
 
@@ -87,12 +102,6 @@ def _plugins(model: str) -> dict[str, Any]:
 
     files = stored_plugins(run_of(resolve_vae(model)[1]), {"plugins": names})
     return {"plugins": list(map(found, names, files, strict=True))}
-
-
-def with_discriminator_of(stage: Stage, model: str) -> Stage:
-    """Give a stage that has a discriminator that of ``model``, whose weights it will load."""
-    stored = stage.plain.get("discriminator") and _stored(model).get("discriminator")
-    return stage.with_sets({"discriminator": stored}) if stored else stage
 
 
 def from_model(

@@ -31,6 +31,16 @@ ALL_KEYS = ("",)
 
 
 @dataclass(frozen=True)
+class Model:
+    """The trained VAE that ``init=`` names."""
+
+    word: str
+    network: Mapping[str, Any]
+    """The keys with which a stage builds it."""
+    discriminator: Mapping[str, Any] | None
+
+
+@dataclass(frozen=True)
 class Stage:
     """A stage's config file, and the changes that have been collected for it so far."""
 
@@ -42,25 +52,28 @@ class Stage:
     """The latent of its VAE, such as ``t4s8c16``, if a variable or a study's factor chooses one."""
     network: str | None = None
     """A value of ``backbone=`` that a study's factor chooses for this stage."""
+    model: Model | None = None
+    """The trained VAE whose network it takes."""
 
     @cached_property
-    def _settings(self) -> Settings:
+    def settings(self) -> Settings:
+        """Its config under all these changes."""
         return merged(codec.read_yaml(self.config), self.given, name=self.label)
 
     @property
     def plain(self) -> dict[str, Any]:
         """The config as plain data, without defaults."""
-        return self._settings.plain
+        return self.settings.plain
 
     @property
     def sets(self) -> Mapping[str, Any]:
         """The overrides that its changes come to."""
-        return self._settings.sets
+        return self.settings.sets
 
     @property
     def changes(self) -> tuple[Change, ...]:
         """The places that ``sets`` came from, in order."""
-        return self._settings.changes
+        return self.settings.changes
 
     @property
     def kind(self) -> str:

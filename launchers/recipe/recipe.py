@@ -24,7 +24,7 @@ from launchers.recipe.clip_keys import (
     untrained_size,
     without_unfilled,
 )
-from launchers.recipe.ends import INIT, VAE, latent_channels_of, model_label, network_of
+from launchers.recipe.ends import VAE, latent_channels_of
 from launchers.recipe.keys import ALL_KEYS, Rule, Stage, keys_for, resolve, with_keys
 from launchers.recipe.latent import LATENT, check_latents, latent_label, read_latent, with_latent
 from launchers.recipe.optimizer import (
@@ -115,7 +115,7 @@ def recipe_name(stages: Sequence[Stage], variables: Mapping[str, str]) -> str:
     """
     backbone = variables.get("backbone")
     holder = backbone_sets(backbone) if backbone else backbone_of(stages).plain
-    holder = network_of(variables[INIT]) if INIT in variables else holder
+    holder = stages[0].model.network if stages[0].model else holder
     network = "latte" if VAE in variables else holder["backbone"].get("name")
     name = f"{network}_{size_label(variables.get('size', 'full'))}"
     latent = latent_label(variables[LATENT]) if LATENT in variables else None
@@ -123,8 +123,6 @@ def recipe_name(stages: Sequence[Stage], variables: Mapping[str, str]) -> str:
     if RESOLUTION in variables:
         endings.append("x".join(map(str, read_resolution(variables[RESOLUTION]))))
     endings += [balls.LABEL] if balls.names_balls(variables.get("videos")) else []
-    for variable, word in ((INIT, "from"), (VAE, "on")):
-        endings += [word, model_label(variables[variable])] if variable in variables else []
     return "_".join(filter(None, [name, *endings]))
 
 

@@ -3,6 +3,7 @@
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from functools import partial
+from pathlib import Path
 from typing import Any
 
 from launchers.recipe import balls
@@ -13,7 +14,6 @@ from launchers.recipe.clip_keys import (
     read_resolution,
     with_resolution,
 )
-from launchers.recipe.ends import INIT, network_of, with_discriminator_of
 from launchers.recipe.keys import ALL_KEYS, Rule, Stage, check_values, keys_for, with_keys
 from launchers.recipe.optimizer import (
     with_cheaper_pixels,
@@ -21,18 +21,17 @@ from launchers.recipe.optimizer import (
 )
 from launchers.recipe.sizes import Size, SizeFiles
 from pvvae import config as codec
+from pvvae.config.authors import ConfigFile, config_files
 from pvvae.config.codec import SHIPPED_CONFIGS, find_config, shipped_name
 from pvvae.config.layers import (
     Change,
     Layer,
-    config_changes,
-    config_files,
     file_change,
     found_at,
     overlap,
     users_values,
 )
-from pvvae.config.overrides import dotted
+from pvvae.config.overrides import dotted, expanded
 from pvvae.errors import ConfigError, prefixed, quoted
 from pvvae.run.folder import is_run
 from stages import program
@@ -51,9 +50,9 @@ def sized(stages: Sequence[Stage], files: SizeFiles, variables: Mapping[str, str
     Raises:
         ConfigError: for a wrong key or value in a user's size file.
     """
-    bare = [_with_network(_bare(stage), variables) for stage in stages]
+    bare = [_with_network(_bare(stage), variables.get("backbone")) for stage in stages]
     main = backbone_of(bare).plain["backbone"]
-    file = next((str(path) for path, _ in files.files[::-1] if not shipped_name(path)), None)
+    file = next((str(one.path) for one in files.files[::-1] if one.author == "user"), None)
     names = set(program.names())
     if file:  # a study may lack stages that the size names
         absent = names - {stage.kind for stage in stages}
@@ -67,7 +66,7 @@ def sized(stages: Sequence[Stage], files: SizeFiles, variables: Mapping[str, str
         network = stage.plain.get("backbone", main).get("name") if is_named else None
         if file:
             check_values(stage, keys_for(stage, files.size.keys(network), names=names), file=file)
-        return files.applied(stage, network, but=("backbone.",) * (INIT in variables))
+        return files.applied(stage, network, but=("backbone.",) * bool(stage.model))
 
     return list(map(scaled, bare))
 
@@ -75,46 +74,48 @@ def sized(stages: Sequence[Stage], files: SizeFiles, variables: Mapping[str, str
 def _bare(stage: Stage) -> Stage:
     """The stage without overrides, and with a record of what the user has changed in its files.
 
-    A value that a copy of the paper's config merely repeats is ours, and so is a run's config. In a
-    file that extends the paper's config, every value is the user's.
+    A run's config is ours, and so is a value that a file repeats if it spells out the paper's
+    config. In a file that extends the paper's config, every value is the user's.
     """
     stage = replace(stage, given=())
-    is_stored = stage.config.name == "config.yaml" and is_run(stage.config.parent)
-    if is_stored or shipped_name(stage.config):
+    if stage.config.name == "config.yaml" and is_run(stage.config.parent):
         return stage
+    files = config_files(stage.config)
     papers = [SHIPPED_CONFIGS / network / f"{stage.kind}.yaml" for network in ("cnn", "vit")]
-    bases = {file.resolve() for file, _ in config_files(stage.config)}
-    is_copy = not any(path.resolve() in bases for path in papers)
-    ours = [codec.read_yaml(path) for path in papers if is_copy and path.is_file()]
+    papers = papers if {file.path.resolve() for file in files}.isdisjoint(papers) else []
+    wiring = (*WIRING, *stage.interface.inputs)
 
-    def is_edited(key: str, value: Any) -> bool:
-        is_wiring = any(overlap(key, other) for other in (*WIRING, *stage.interface.inputs))
-        return not is_wiring and all(found_at(plain, key) != value for plain in ours)
+    def edits(file: ConfigFile) -> Change:
+        ours = [codec.read_yaml(p) for p in papers if p.is_file() and not shipped_name(file.path)]
+        sets = {
+            key: value
+            for key, value in dotted(expanded(file.data, stage.plain)).items()
+            if not any(overlap(key, other) for other in wiring)
+            and all(found_at(plain, key) != value for plain in ours)
+        }
+        return replace(file_change("config", file, sets), applies=False)
 
-    mine = (one for one in config_changes(stage.config) if one.author == "user")
-    edits = (
-        replace(one, sets={k: v for k, v in dotted(one.sets).items() if is_edited(k, v)})
-        for one in mine
-    )
-    return stage.under(*(replace(one, applies=False) for one in edits))
+    return stage.under(*(edits(file) for file in files if file.author == "user"))
 
 
-def _with_network(stage: Stage, variables: Mapping[str, str]) -> Stage:
-    name = stage.network or variables.get("backbone")
-    if INIT in variables:
-        source, chosen = f"{INIT}={variables[INIT]}", network_of(variables[INIT])
+def _with_network(stage: Stage, backbone: str | None) -> Stage:
+    name = stage.network or backbone
+    if stage.model:
+        source, chosen = stage.model.word, stage.model.network
     elif name:
         source, chosen = f"backbone={name}", backbone_sets(name)
     else:
         return stage
     sets = {key: value for key, value in chosen.items() if key in stage.plain}
     stage = stage.under(Change("config", source, sets, "variable"))
-    if not name or name in NETWORKS or "backbone" not in sets:
-        return stage
-    for file, data in config_files(find_config(name)):
-        own = data.get("backbone") or {}
+    for file in config_files(_backbone_file(name)) if name and "backbone" in sets else ():
+        own = file.data.get("backbone") or {}
         own = sets["backbone"] if program.LIKE in own else own
-        stage = stage.under(replace(file_change("config", file, {"backbone": own}), applies=False))
+        # Whoever names a network's file of their own wants that network, even if it is a copy.
+        file = file if shipped_name(file.path) else file._replace(author="user")
+        if name not in NETWORKS or file.author == "user":
+            given = file_change("config", file, {"backbone": own})
+            stage = stage.under(replace(given, applies=False))
     return stage
 
 
@@ -138,8 +139,8 @@ def variable_rules(
         is_typed = CAMERA_MOTION in keys
         layer: Layer = "variable" if is_typed else "size"
         yield Rule(layer, CAMERA_MOTION, lambda s: s.with_sets(sets), ALL_KEYS * is_typed)
-    if INIT in variables:
-        yield rule(INIT, partial(with_discriminator_of, model=variables[INIT]))
+    if design.model:
+        yield Rule("variable", design.model.word, _with_discriminator_of_model)
     if RESOLUTION in variables:
         yield replace(resolution_rule(variables), decides=ALL_KEYS)
     if balls.names_balls(variables.get("videos")):
@@ -154,6 +155,12 @@ def variable_rules(
             lambda stage: with_optimizer(stage, name, size, keys_for(stage, keys, names=names)),
             "optimizer.name",
         )
+
+
+def _with_discriminator_of_model(stage: Stage) -> Stage:
+    """Give a stage that has a discriminator that of its model, whose weights it will load."""
+    stored = stage.plain.get("discriminator") and stage.model and stage.model.discriminator
+    return stage.with_sets({"discriminator": stored}) if stored else stage
 
 
 def resolution_rule(variables: Mapping[str, str]) -> Rule:
@@ -208,13 +215,13 @@ def _with_text(stage: Stage, size: Size) -> Stage:
     return stage
 
 
+def _backbone_file(name: str) -> Path:
+    return SHIPPED_CONFIGS / name / "backbone.yaml" if name in NETWORKS else find_config(name)
+
+
 def backbone_sets(backbone: str) -> dict[str, Any]:
     """The network of a YAML file, and the plugins that register it."""
-    path = (
-        SHIPPED_CONFIGS / backbone / "backbone.yaml"
-        if backbone in NETWORKS
-        else find_config(backbone)
-    )
+    path = _backbone_file(backbone)
     if not path.is_file():
         raise ConfigError(
             f"backbone: must be {', '.join(NETWORKS)}, or a YAML file like "

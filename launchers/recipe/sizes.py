@@ -10,8 +10,9 @@ from typing import Any, Literal
 from arch.ranges import Count, Share
 from launchers.recipe.keys import Stage, keys_for
 from pvvae import config as codec
+from pvvae.config.authors import ConfigFile, config_files
 from pvvae.config.codec import SHIPPED_CONFIGS, find_config
-from pvvae.config.layers import ABSENT, Change, config_files, file_change, found_at
+from pvvae.config.layers import ABSENT, Change, file_change, found_at
 from pvvae.config.overrides import dotted
 from pvvae.errors import ConfigError, quoted
 from stages import program
@@ -96,7 +97,7 @@ class SizeFiles:
     """A size, and the files that it was merged from, each with its own keys."""
 
     size: Size
-    files: list[tuple[Path, dict[str, Any]]]
+    files: list[ConfigFile]
     on_balls: bool = False
 
     @classmethod
@@ -109,9 +110,9 @@ class SizeFiles:
                 f"configs/sizes; got {quoted(name)}"
             )
         data, files = codec.read_yaml(path), config_files(path)
-        if adamw and files[0][0].resolve() == SIZES / "overfit.yaml":
+        if adamw and files[0].path.resolve() == SIZES / "overfit.yaml":
             files = [*config_files(SIZES / "overfit_adamw.yaml"), *files[1:]]
-            data = reduce(codec.merge, (own for _, own in files))
+            data = reduce(codec.merge, (file.data for file in files))
         try:
             size = codec.decode(Size, {key: v for key, v in data.items() if key != "plugins"})
         except ConfigError as error:
@@ -125,8 +126,8 @@ class SizeFiles:
             file_change("size", file, dotted(keys), ".".join((*above, *place)))
             for place in places
             for above in [(), ("balls",)][: 1 + self.on_balls]
-            for file, data in self.files
-            if isinstance(keys := found_at(data, (*above, *place)), Mapping)
+            for file in self.files
+            if isinstance(keys := found_at(file.data, (*above, *place)), Mapping)
         ]
 
     def applied(self, stage: Stage, network: str | None, *, but: tuple[str, ...] = ()) -> Stage:

@@ -19,6 +19,7 @@ from launchers.studies.subsets import training_videos
 from pvvae import config as codec
 from pvvae.engine.settings import OptimizerConfig
 from pvvae.errors import ConfigError, prefixed, said_of
+from pvvae.stored.hashes import as_in_laws
 from pvvae.study.outcomes import Outcome
 from pvvae.study.scaling.joint_law_analysis import (
     analyse_law,
@@ -82,7 +83,7 @@ def with_laws(study: Study) -> LawStudy:
     designs = []
     models: dict[str, dict[str, Sets]] = {}
     for name, entry in study.laws.items():
-        sets = sets_of({}, entry.stage)
+        sets = as_in_laws(sets_of({}, entry.stage))
         plain = resolver.whole(entry.stage, sets)
         with prefixed(f"laws.{name}"):
             design = _design(name, entry, plain)

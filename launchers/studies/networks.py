@@ -13,8 +13,8 @@ from launchers.recipe import Stage
 from launchers.recipe.rules import NETWORKS
 from launchers.shipped_configs import config_named
 from pvvae import config as codec
-from pvvae.config.codec import SHIPPED_CONFIGS, find_config, shipped_name
-from pvvae.config.layers import config_files
+from pvvae.config.authors import config_files
+from pvvae.config.codec import SHIPPED_CONFIGS, find_config
 from pvvae.config.overrides import dotted
 from pvvae.errors import ConfigError, prefixed, quoted
 from pvvae.study.spec.entries import ClaimEntry, MeasureEntry, Sets, references
@@ -159,14 +159,14 @@ def _row(entry: str, plugins: list[str], notes: list[str]) -> tuple[str, Sets]:
             f"{', '.join(names)}, or list the file that registers it under `plugins`"
         )
     label, files = _label(path), config_files(path)
-    stated = {key for file, own in files if not shipped_name(file) for key in own}
+    stated = {key for file in files if file.author == "user" for key in file.data}
     if unused := sorted(map(str, stated - {"backbone", "plugins"})):
         notes.append(f"networks: only the network of {path} is used, and not {', '.join(unused)}")
     if program.LIKE in section or (base := _scaled_as(str(section["name"]))) is None:
         return label, {NETWORK: str(path)}
     plugins += data["plugins"]
     whole = SHIPPED_CONFIGS / base / "backbone.yaml"
-    parts = (own for file, own in files if file.resolve() != whole)
+    parts = (file.data for file in files if file.path.resolve() != whole)
     changed = dict(functools.reduce(codec.merge, parts, dict[str, Any]()).get("backbone") or {})
     changed.pop("name", None)
     renamed = {} if section["name"] == base else {NAME: section["name"]}

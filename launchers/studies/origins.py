@@ -1,4 +1,7 @@
-"""Where the values of a study's runs come from, and whether the user's values reach any of them."""
+"""Merging a stage's ``set``, its ``sizes`` and a row's keys, each with its origin.
+
+This also tells whether the user's values reach any of the study's runs.
+"""
 
 from collections import defaultdict
 from collections.abc import Callable, Iterator, Sequence
@@ -6,16 +9,19 @@ from dataclasses import dataclass, field, replace
 from typing import Any
 
 from launchers.studies.resolver import config_path, is_relative
-from pvvae.config import apply_values, read_yaml
+from pvvae.config import apply_values, layers, read_yaml
 from pvvae.config.layers import (
+    ABSENT,
     Change,
+    Settings,
     found_at,
     is_placeholder,
-    overrulings,
+    overlap,
     users_values,
 )
 from pvvae.config.overrides import dotted, write_override
 from pvvae.errors import ConfigError
+from pvvae.stored.begun import HAS_BLOCK_DEFAULTS
 from pvvae.study.outcomes import Arm, arm_name
 from pvvae.study.spec.entries import BASELINE, FLOPS, RATE_OF, Sets
 from pvvae.study.spec.sections import MergedStudy
@@ -24,26 +30,39 @@ from pvvae.study.spec.variations import RATE
 from stages import program
 
 
-def attributed(sets: Sets, places: Sequence[Change]) -> list[Change]:
-    """Split a stage's overrides by the places that give them, and keep their order."""
-    leaves = [(place, dotted(place.sets)) for place in reversed(places)]
+def design_of(
+    study: Study, merged: MergedStudy, stage: str, sizes: Sequence[str] = ()
+) -> list[Change]:
+    """The changes that a stage's ``set`` and these entries of ``sizes`` make to it."""
+    sections = {("stages", stage, "set"): study.stages[stage].set}
+    sections |= {("sizes", one, stage): study.sizes.get(one, {}).get(stage, {}) for one in sizes}
+    last = {key: keys for keys, sets in sections.items() for key in sets}
+    changes: list[Change] = []
+    for keys, sets in sections.items():
+        places, typed = merged.changes(*keys), [one for one in changes if one.layer == "key"]
+        for key, value in sets.items():
+            is_replaced = not HAS_BLOCK_DEFAULTS.get() and last[key] != keys
+            for change in _attributed(key, value, places):
+                changes += [] if is_replaced and change.author == "us" else [change]
+                if change.author == "user" and change.layer != "key":  # a file yields to a key
+                    changes += [one for one in typed if any(overlap(key, k) for k in one.sets)]
+    return changes
 
-    def place_of(path: str, value: Any) -> Change:
-        given = (
-            p
-            for p, own in leaves
-            if path in own and (own[path] == value or is_placeholder(own[path]))
-        )
-        return next(given, Change("design", "the study", {}))
 
-    changes = []
-    for key, value in sets.items():
-        parts = [
-            replace(place_of(*item), sets=dict([item])) for item in dotted({key: value}).items()
-        ]
-        is_whole = len({part.origin for part in parts}) == 1 or "name" in value
-        changes += [replace(parts[0], sets={key: value})] if is_whole else parts
-    return [replace(change, after="design") for change in changes]
+def _attributed(key: str, value: Any, places: Sequence[Change]) -> list[Change]:
+    """Split a stage's override by the places that give its values."""
+
+    def part(path: str, value: Any) -> Change:
+        stated = ((one, dotted(one.sets).get(path, ABSENT)) for one in reversed(places))
+        given = (one for one, own in stated if own == value or is_placeholder(own))
+        place = next(given, Change("design", "the study", {}))
+        return replace(place, sets={path: value}, after="design")
+
+    parts = [part(*item) for item in dotted({key: value}).items()]
+    if len({(one.origin, one.author) for one in parts}) == 1:
+        return [replace(parts[0], sets={key: value})]
+    # A block with a name replaces another as a whole, which its parts would not.
+    return [replace(parts[0], sets={key: value}), *parts] if "name" in value else parts
 
 
 @dataclass(frozen=True)
@@ -52,43 +71,58 @@ class StatedSets:
 
     study: Study
     merged: MergedStudy
-    sets_of: Callable[[Arm, str], Sets]
-    before_factors: Callable[[Arm, str], Sequence[Change]]
+    designs: Callable[[Arm, str], Settings | None] = lambda arm, stage: None
+    """The settings of a cell's stage before its factors, unless these are just its ``set``."""
+    filled: Callable[[Arm, str, Sets], Sets] = lambda arm, stage, sets: sets
+    """The overrides of a cell's stage, once the study's variables have been filled in."""
     rates: dict[tuple[str, ...], tuple[Change, str]] = field(default_factory=dict)
     """By stage and cell, the rate of an optimizer that replaces another, and a line about it."""
 
     @classmethod
     def without_variables(cls, study: Study, merged: MergedStudy) -> StatedSets:
         """Those of a study whose stages have only the keys that it states."""
-
-        def design(_: Arm, stage: str) -> list[Change]:
-            return attributed(study.stages[stage].set, merged.changes("stages", stage, "set"))
-
-        return cls(study, merged, study.sets, design)
+        designs = {
+            name: layers.merged({"stage": name}, design_of(study, merged, name))
+            for name in study.stages
+        }
+        stages = {n: replace(one, set=dict(designs[n].sets)) for n, one in study.stages.items()}
+        return cls(replace(study, stages=stages), merged, lambda arm, stage: designs[stage])
 
     def of(self, study: Study) -> StatedSets:
         """Those of the same study after its laws or sweeps have added cells and stages."""
-        return replace(self.without_variables(study, self.merged), rates=self.rates)
+        return StatedSets(study, self.merged, rates=self.rates)
 
     def __call__(self, arm: Arm, stage: str) -> Sets:
         """The overrides of one cell in one stage."""
-        sets = self.sets_of(arm, stage)
+        sets = self.filled(arm, stage, dict(self._settings(arm, stage).sets))
         if (key := (stage, *arm.values())) not in self.rates:
             self.rates[key] = self._own_rate(arm, stage, sets)
-        rate = self.rates[key][0].sets
-        return {**{key: value for key, value in sets.items() if key not in rate}, **rate}
+        return dict(Settings({}, sets).then(self.rates[key][0]).sets)
 
     def changes(self, arm: Arm, stage: str) -> list[Change]:
         """The places from which a cell's stage takes its overrides."""
         rate = self.rates.get((stage, *arm.values()), ())[:1]
         arm = {factor: label for factor, label in arm.items() if factor in self.study.factors}
-        factors = (
-            Change(
-                "factor", f"{factor} is {label}", self.study.factors[factor][label].get(stage, {})
-            )
-            for factor, label in arm.items()
+        return [*self._settings(arm, stage).changes, *(one for one in rate if one.sets)]
+
+    def _before_factors(self, arm: Arm, stage: str) -> Settings:
+        return self.designs(arm, stage) or Settings(
+            {"stage": stage},
+            self.study.stages[stage].set,
+            tuple(design_of(self.study, self.merged, stage)),
         )
-        return [*self.before_factors(arm, stage), *factors, *(one for one in rate if one.sets)]
+
+    def _settings(self, arm: Arm, stage: str) -> Settings:
+        """A cell's stage under its factors, which always keep the values that they compare."""
+        now = self._before_factors(arm, stage)
+        applied = {key for one in now.changes if one.layer == "factor" for key in one.sets}
+        for factor, label in arm.items():
+            row = self.study.factors[factor][label].get(stage, {})
+            sets = {key: value for key, value in row.items() if key not in applied}
+            before, now = now, now.then(Change("factor", f"{factor} is {label}", sets))
+            if not HAS_BLOCK_DEFAULTS.get():
+                now = replace(now, sets={**before.sets, **sets})
+        return now
 
     def _own_rate(self, arm: Arm, stage: str, sets: Sets) -> tuple[Change, str]:
         """The rate of a cell whose stage or row names another optimizer, and a line about it."""
@@ -119,7 +153,7 @@ class StatedSets:
         yield from self.merged.overrulings()
         for stage in (name for name, entry in self.study.stages.items() if entry.config):
             for arm in self.study.arms:
-                for change in overrulings(self.before_factors(arm, stage)):
+                for change in layers.overrulings(self._before_factors(arm, stage).changes):
                     ours = {f"{stage}.{key}": value for key, value in change.overrules.items()}
                     yield replace(change, overrules=ours)
                 rate, _ = self.rates.get((stage, *arm.values()), (None, ""))
@@ -163,16 +197,14 @@ class StatedSets:
 
     def _fates(self, arm: Arm, stage: str) -> Iterator[tuple[Change, str, Any, str]]:
         """Each of the user's values for a cell's stage, and why it does not hold there, if so."""
-        changes, sets = self.before_factors(arm, stage), self(arm, stage)
-        if not any(change.author == "user" for change in changes):
+        design, sets = self._before_factors(arm, stage), self(arm, stage)
+        if not any(change.author == "user" for change in design.changes):
             return
-        before: dict[str, Any] = {"stage": stage}  # so that a DeepSpeed config gives its keys
-        for change in changes:
-            before = apply_values(before, change.sets)
+        before = design.plain
         final, entry = apply_values(before, sets), self.study.stages[stage]
         budget = final.get(FLOPS, entry.flops)
         has_budget = budget and not (budget == BASELINE and arm == self.study.arm({}))
-        for path, given in users_values(changes, before).items():
+        for path, given in users_values(design.changes, before).items():
             value, now, why = found_at(before, path), found_at(final, path), ""
             if now != value and not (is_placeholder(value) or is_relative(now)):
                 why = f"the row {arm_name(arm)!r} sets its own in {stage}"

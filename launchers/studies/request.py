@@ -1,10 +1,10 @@
 """A study's file, read and expanded: every config decoded by its stage, nothing run yet."""
 
 import itertools
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
-from functools import cached_property, partial
+from functools import cache, cached_property, partial
 from pathlib import Path
 from typing import Any
 
@@ -29,6 +29,7 @@ from launchers.studies.variables import has_variables, is_own, preparations_of, 
 from pvvae import config as codec
 from pvvae import formats
 from pvvae.config.layers import Change, completed
+from pvvae.config.overrides import dotted
 from pvvae.data.latents.clip_timing import comparable_sets
 from pvvae.errors import ConfigError
 from pvvae.files import write_json
@@ -37,9 +38,15 @@ from pvvae.plan.measured import is_option
 from pvvae.run.completeness import lost_weights
 from pvvae.run.data_seen import value_at
 from pvvae.run.declarations import PROVENANCE, interface_of, read_provenance
-from pvvae.run.folder import is_finished, read_config
+from pvvae.run.folder import is_begun, is_finished, read_config
 from pvvae.run.outdated import changes_under
-from pvvae.run.resume import bound
+from pvvae.run.resume import (
+    FROM_START,
+    averaging_from_start,
+    bound,
+    has_clean_average,
+    has_fixed_decay,
+)
 from pvvae.stored import begun
 from pvvae.stored.runs import MIGRATED
 from pvvae.stored.steps import Release
@@ -134,6 +141,10 @@ class StudyRequest:
     """By stage, the commands that prepare ``videos=`` and ``images=`` from where they are now."""
     videos: int | None = None
     """The likely number of training videos, in a study of scaling over them."""
+    rules: tuple[str, ...] = ()
+    """The overrides by which its files are read as an earlier release read them."""
+    from_start: Collection[str] = ()
+    """The stages whose moving averages begin as the initial weights, as their first runs' did."""
     stated: StatedSets | None = field(default=None, compare=False, repr=False)
     flops: Callable[[Arm, str], float] | None = field(default=None, compare=False, repr=False)
     """A function that counts the training FLOPs of a row's stage."""
@@ -148,6 +159,10 @@ class StudyRequest:
         """The first cell that each run serves, by the run's address."""
         cells = reversed(self.whole.cells)
         return {task.address: cell.arm for cell in cells for task in cell.runs.values()}
+
+    def _resolver(self) -> Resolver:
+        with begun.under_rules(self.rules):
+            return Resolver(self.study)
 
     def _changes(self, task: Task, sets: Mapping[str, Any]) -> list[Change]:
         """The places that a run's overrides come from."""
@@ -200,7 +215,7 @@ class StudyRequest:
             return
         tasks = self.expansion.tasks
         folders = {stage: str(tasks[address].folder) for stage, address in task.needs.items()}
-        now = without_assumed(Resolver(self.study).resolve(task.stage, task.sets))
+        now = without_assumed(self._resolver().resolve(task.stage, task.sets))
         then = referred(task.plain, folders)
         lines = codec.differences(then, {key: now[key] for key in now if key in then})
         if lines:
@@ -225,6 +240,11 @@ class StudyRequest:
             sets[RATE] = UNCHOSEN if choice is None else choice.rate
         if self.study.plugins:
             sets["plugins"] = list(task.plain["plugins"])
+        if self.rules:
+            former = self._resolver().former_blocks(entry, task.sets)
+            if "optimizer.name" in dotted(sets):  # the job would choose its rate by today's rules
+                former[RATE] = task.plain["optimizer"]["lr"]
+            sets |= {key: value for key, value in former.items() if key not in sets}
         sets = self.comparable(task) | sets
         sets = {"run": str(task.folder), **sets, **seed, **self.tuning(task), **self.tracking(task)}
         return StageCommand(
@@ -232,9 +252,13 @@ class StudyRequest:
         )
 
     def comparable(self, task: Task) -> dict[str, Any]:
-        """Overrides that make a run read the same clips as the runs of an earlier release."""
+        """Overrides that make a run read and average as the runs of an earlier release did."""
         peers = (c.runs[task.stage].folder for c in self.whole.cells if task.stage in c.runs)
-        sets = comparable_sets(str(task.plain.get("stage")), task.folder, among=peers)
+        sets: dict[str, Any] = {}
+        sets |= comparable_sets(str(task.plain.get("stage")), task.folder, among=peers)
+        if task.stage in self.from_start:
+            branch = {"branch": task.sets.get("branch")}
+            sets |= averaging_from_start({**task.plain, **branch}, task.folder)
         return {key: value for key, value in sets.items() if key not in task.sets}
 
     def tracking(self, task: Task) -> dict[str, Any]:
@@ -329,15 +353,18 @@ def _as_begun(
     runs = _begun_runs(asked.folder)
     # All jobs of a study must choose alike, whichever seeds they are asked for.
     their_seeds = sorted({seed for seed in runs.values() if isinstance(seed, int)})
-    resolve = partial(_with_or_without_added, path, seeds=their_seeds or None, only=None)
+
+    @cache
+    def resolve(*words: str) -> StudyRequest:
+        return _with_or_without_added(path, words, seeds=their_seeds or None, only=None)
 
     def words_of(release: Release) -> list[str]:
         words = begun.study_words(overrides, release, has_variables=not all(map(is_own, overrides)))
-        stated = resolve(words).stated
+        stated = resolve(*words).stated
         return [*words, *begun.former_values(stated.overrulings() if stated else (), release)]
 
     def kept(words: Sequence[str]) -> int:
-        return len({task.folder.name for task in resolve(words).whole.tasks.values()} & runs.keys())
+        return len({task.folder.name for task in resolve(*words).whole.tasks.values()} & {*runs})
 
     words = begun.as_begun(overrides, releases, words_of, kept)
     then = _with_or_without_added(path, words, seeds=seeds, only=only)
@@ -364,11 +391,18 @@ def _with_or_without_added(
     seeds: Sequence[int] | None,
     only: str | Sequence[str] | None,
 ) -> StudyRequest:
-    asked = _read(path, overrides, seeds=seeds, only=only)
+    rules = tuple(word for word in overrides if word in begun.RULES)
+
+    def resolve(*more: str) -> StudyRequest:
+        with begun.under_rules(overrides) as words:
+            found = _read(path, [*words, *more], seeds=seeds, only=only)
+        return replace(found, overrides=(*overrides, *more), rules=rules)
+
+    asked = resolve()
     if not (asked.study.added and _has_other_runs(asked)):
         return asked
     with suppress(ConfigError):  # a claim may need an added measure
-        before = _read(path, [*overrides, "added=null"], seeds=seeds, only=only)
+        before = resolve("added=null")
         if _has_own_runs(before, asked) and not _has_own_runs(asked, before):
             note = (
                 f"{asked.folder}: began without the measurements under `added`, and keeps its "
@@ -408,7 +442,7 @@ def _read(
         merged = merge_study(path, words, Conditions())
         adapt = partial(without_removed, merged=merged)
         study = decode_study(without_nulls(merged, path), path, adapt=adapt)
-        stated = StatedSets.without_variables(study, merged)
+        study = (stated := StatedSets.without_variables(study, merged)).study
         _refuse_latent_factors(path, study)
     chosen = tuple(dict.fromkeys(study.seeds if seeds is None else seeds))
     problems = list(recipe.problems) if recipe else []
@@ -453,6 +487,13 @@ def _read(
 
         cells = cells_to_run(study, cells)
         problems += missing_forecasts(study, cells)
+    averages = _averages(study, whole)
+    problems += [
+        f"stage {stage}: only some of its runs leave the initial weights out of their moving "
+        "average, so they cannot be compared; add shares=[] pipelines=[] to reuse no others"
+        for stage, clean in averages.items()
+        if len(clean) > 1
+    ]
     measuring = tuple(sets_of.measuring.values()) if isinstance(sets_of, EqualCosts) else ()
     return StudyRequest(
         path=path,
@@ -469,9 +510,22 @@ def _read(
         counts=dict(sets_of.counts),
         flops=sets_of.flops,
         preparations=preparations,
+        from_start=[stage for stage, clean in averages.items() if False in clean],
         stated=stated,
         videos=_scaled_videos(study, recipe),
     )
+
+
+def _averages(study: Study, whole: Expansion) -> dict[str, set[bool]]:
+    """By stage, whether the averages that it has begun with are free of the initial weights."""
+    tasks = [t for t in whole.tasks.values() if has_fixed_decay(t.plain)]
+    tasks = [task for task in tasks if not value_at(task.plain, FROM_START)]
+    is_earlier = tasks and begun.former_releases(_stamped(Path(study.folder)))
+    found = {task.stage: {False} if is_earlier else set[bool]() for task in tasks}
+    for task in tasks:
+        if is_begun(task.folder):
+            found[task.stage].add(has_clean_average(task.folder))
+    return found
 
 
 def _scaled_videos(study: Study, recipe: Recipe | None) -> int | None:

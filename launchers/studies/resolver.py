@@ -21,6 +21,7 @@ from pvvae.errors import ConfigError, quoted
 from pvvae.run.declarations import declared_inputs, interface_of
 from pvvae.run.fingerprints import fingerprint
 from pvvae.run.interface import NETWORKS
+from pvvae.stored import begun
 from pvvae.stored.hashes import as_in_budgets, without_added_defaults
 from pvvae.study.outcomes import Arm, arm_name
 from pvvae.study.spec.entries import (
@@ -104,7 +105,7 @@ class Resolver:
     """Resolves the stages' configs under a cell's overrides, reading each YAML file once."""
 
     def __init__(self, study: Study) -> None:
-        self._study = study
+        self._study, self._has_block_defaults = study, begun.HAS_BLOCK_DEFAULTS.get()
         self._files: dict[Path, Mapping[str, Any]] = {}
         self._plugins: dict[tuple[str, str], list[str]] = {}
         self._digests: dict[str, str] = {}
@@ -171,7 +172,19 @@ class Resolver:
             program.decode(self._data(entry, sets), config_path(entry, sets))[1]
         )
 
+    def former_blocks(self, entry: StageEntry, sets: Sets) -> Sets:
+        """The further overrides of a stage in a study that has ``block_defaults=false``."""
+        from stages import program
+
+        if self._has_block_defaults:
+            return {}
+        data = self._stated(entry, sets)
+        return begun.former_blocks(data, program.decode(data, config_path(entry, sets))[1])
+
     def _data(self, entry: StageEntry, sets: Sets) -> dict[str, Any]:
+        return self._stated(entry, sets | self.former_blocks(entry, sets))
+
+    def _stated(self, entry: StageEntry, sets: Sets) -> dict[str, Any]:
         path = config_path(entry, sets)
         if path not in self._files:
             self._files[path] = codec.read_yaml(path)

@@ -3,9 +3,9 @@
 import difflib
 import json
 import shlex
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import fields, replace
-from functools import partial
+from functools import reduce
 from pathlib import Path
 from typing import Any
 
@@ -20,18 +20,14 @@ from launchers.shipped_configs import config_named
 from launchers.slurm.resources import over_defaults
 from launchers.studies.exact_scores import with_exact_scores
 from launchers.studies.networks import EQUAL, NAME, NETWORK, equal_of, with_networks, with_own_class
-from launchers.studies.origins import StatedSets, attributed
+from launchers.studies.origins import StatedSets, design_of
 from launchers.studies.resolver import is_relative
 from launchers.studies.subsets import with_subsets, without_empty_subsets
 from pvvae import config as codec
 from pvvae.addresses import is_remote
-from pvvae.config.codec import shipped_name
-from pvvae.config.layers import (
-    Change,
-    config_files,
-    found_at,
-    users_values,
-)
+from pvvae.config import layers
+from pvvae.config.authors import config_files
+from pvvae.config.layers import Change, Settings, found_at, users_values
 from pvvae.data.shards.index import ShardIndex
 from pvvae.data.video.crops import ENLARGEMENT
 from pvvae.errors import ConfigError, prefixed, quoted
@@ -40,7 +36,7 @@ from pvvae.study.outcomes import MARK, Arm, arm_name
 from pvvae.study.spec.entries import CONFIG, FLOPS, RATE_OF, Sets, StageEntry
 from pvvae.study.spec.expansion import Task
 from pvvae.study.spec.removal import without_nulls, without_removed
-from pvvae.study.spec.sections import Conditions, MergedStudy, merge_study
+from pvvae.study.spec.sections import Conditions, merge_study
 from pvvae.study.spec.study import DeclaredStudy, Study, decode_study
 from pvvae.toy.shapes import BALLS
 from stages import program
@@ -153,6 +149,9 @@ one stage what the variable ``backbone`` does for all."""
 Variant = tuple[str, str]
 """A stage's name, and as JSON the ``SHAPING`` keys that a cell's factors set in it."""
 PLAIN = "{}"
+ROWS_CLIPS = "the row's clips"
+type Design = Callable[[str, str | None], list[Change]]
+"""A function that gives a stage's design by its name, and by the network that a row chose."""
 
 
 def read_with_variables(path: Path, words: Sequence[str]) -> tuple[Study, StatedSets, Recipe]:
@@ -216,13 +215,13 @@ def read_with_variables(path: Path, words: Sequence[str]) -> tuple[Study, Stated
     size = _kind_of(variables.get("size", "full"), path)
     labels = [size, f"{variables.get('backbone')}_{size}", f"{size}_{variables.get('optimizer')}"]
     labels += [f"{size}_{balls.LABEL}"] if on_balls else []
-    stated = {name: _filled(one.set, placeholders) for name, one in study.stages.items()}
-    for label in labels:
-        for name, overrides in stated.items():
-            overrides.update(study.sizes.get(label, {}).get(name, {}))
+
+    def design(stage: str, network: str | None) -> list[Change]:
+        changes = design_of(study, merged, stage, [*labels, f"{network}_{size}"])
+        return [replace(one, sets=_filled(one.sets, placeholders)) for one in changes]
+
     try:
-        design = partial(_stage, study, merged, size=size, variables=variables)
-        sets, recipe = _recipe(study, stated, variables, keys, design=design)
+        settings, recipe = _recipe(study, design, variables, keys)
         recipe = recipe if pipeline is None else with_pipeline_data(recipe, study)
         study = without_empty_subsets(study, recipe)
     except ConfigError as error:
@@ -237,33 +236,27 @@ def read_with_variables(path: Path, words: Sequence[str]) -> tuple[Study, Stated
     places = {key: value for key, value in places.items() if key not in fixed}
     study = replace(
         study,
-        stages=_stages(
-            study, stated | {n: s for (n, shape), s in sets.items() if shape == PLAIN}, recipe
-        ),
+        stages=_stages(study, settings, recipe),
         slurm=over_defaults(recipe.slurm, study.slurm),
         variables=study.variables | typed,
         **places,
     )
 
-    def sets_of(arm: Arm, stage: str) -> Sets:
-        variant = _variant(study, arm, stage)
-        if variant[1] == PLAIN:
-            found = study.sets(arm, stage)
-        else:
-            own = {k: v for k, v in _of_factors(study, arm, stage).items() if k not in SHAPING[1:]}
-            found = {**sets[variant], **own}
-            found = with_own_class(found) if NAME in own and NETWORK in variant[1] else found
-        return _on_clips(_filled(found, placeholders), recipe)
+    def filled(arm: Arm, stage: str, sets: Sets) -> Sets:
+        if study.stages[stage].config:
+            has_class = sets.get(NETWORK) and NAME in _of_factors(study, arm, stage)
+            sets = {key: value for key, value in sets.items() if key not in SHAPING[2:]}
+            sets = with_own_class(sets) if has_class else sets
+        return _on_clips(_filled(sets, placeholders), recipe)
 
-    changes = {variant: stage.changes for variant, stage in zip(sets, recipe.stages, strict=True)}
-    found = StatedSets(study, merged, sets_of, lambda arm, s: changes[_variant(study, arm, s)])
-    return study, found, recipe
+    stated = StatedSets(study, merged, lambda *cell: settings.get(_variant(study, *cell)), filled)
+    return study, stated, recipe
 
 
 def _inherits_section(path: Path) -> bool:
     """Whether ``with_variables`` is ours, and so serves a file that names its videos itself."""
-    files = [file for file, data in config_files(path) if data.get("with_variables")]
-    return bool(files) and all(map(shipped_name, files))
+    files = [file for file in config_files(path) if file.data.get("with_variables")]
+    return bool(files) and {f.path for f in files} == {f.path for f in files if f.author == "us"}
 
 
 def _kind_of(size: str, study: Path) -> str:
@@ -329,19 +322,15 @@ def _latent_of(study: Study, arm: Arm) -> str | None:
 
 
 def _recipe(
-    study: Study,
-    stated: Mapping[str, Sets],
-    variables: Mapping[str, str],
-    keys: Mapping[str, Any],
-    *,
-    design: Callable[[Variant, Sets], Stage],
-) -> tuple[dict[Variant, Sets], Recipe]:
-    """The overrides of every variant of the stages that have a config, and their recipe."""
+    study: Study, design: Design, variables: Mapping[str, str], keys: Mapping[str, Any]
+) -> tuple[dict[Variant, Settings], Recipe]:
+    """The settings of every variant of the stages, and the recipe of those that have a config."""
     plain = [(name, PLAIN) for name, entry in study.stages.items() if entry.config is not None]
     found = dict.fromkeys(_variant(study, arm, name) for arm in study.arms for name, _ in plain)
     # The stages as they are declared come last, since the last VAE names the recipe.
     variants = [*(one for one in found if one[1] != PLAIN), *plain]
-    stages = [design(variant, stated[variant[0]]) for variant in variants]
+    designed = [_stage(study, one, design, has_images="images" in variables) for one in variants]
+    stages = [stage for stage, _ in designed]
     if (
         "backbone" in variables
         and len({s.plain["backbone"].get("name") for s in stages if "backbone" in s.plain}) > 1
@@ -365,49 +354,50 @@ def _recipe(
         side = ENLARGEMENT * int(words[words.index("--short-side") + 1])
         recipe = apply_recipe(stages, {**variables, SHORT_SIDE: str(side)}, keys)
     recipe = _as_named(recipe, variables.get("videos"))
-    names, sets = {name for stage in stages for name in stage.names}, {}
-    for variant, given, stage in zip(variants, stages, recipe.stages, strict=True):
-        typed, mine = keys_for(given, keys, names=names), users_values(stage.changes, stage.plain)
-        later = {k: v for k, v in stated[variant[0]].items() if _is_late(k, v) and k not in typed}
-        later = {k: v for k, v in later.items() if k not in mine or mine[k].layer != "key"}
-        if "images" in variables and stage.output == "image_vae":
-            later.pop("data.train", None)
-        sets[variant] = {key: value for key, value in stage.sets.items() if key != "run"} | later
-        if BUCKETS in typed and variant[1] != PLAIN:  # what a factor sets wins over a key
-            sets[variant] |= {k: v for k, v in given.sets.items() if k == BUCKETS}
-    return sets, recipe
-
-
-def _is_late(key: str, value: Any) -> bool:
-    """Whether an override is worked out after the size has been applied."""
-    return key in (FLOPS, RATE_OF) or is_relative(value)
+    names = {name for stage in stages for name in stage.names}
+    commands = (name for name, entry in study.stages.items() if entry.config is None)
+    settings = {(name, PLAIN): layers.merged({}, design(name, None)) for name in commands}
+    for variant, (_, late), given, stage in zip(
+        variants, designed, stages, recipe.stages, strict=True
+    ):
+        mine = users_values(stage.changes, stage.plain)
+        untyped = {k: v for k, v in late.items() if k not in mine or mine[k].layer != "key"}
+        last = [Change("design", "the study", untyped)]
+        if variant[1] != PLAIN and BUCKETS in keys_for(given, keys, names=names):
+            shaped = {key: value for key, value in given.sets.items() if key == BUCKETS}
+            last.append(Change("factor", ROWS_CLIPS, shaped))  # which win over a key
+        now = reduce(Settings.then, last, stage.settings)
+        settings[variant] = replace(now, sets={k: v for k, v in now.sets.items() if k != "run"})
+    return settings, recipe
 
 
 def _stage(
-    study: Study,
-    merged: MergedStudy,
-    variant: Variant,
-    stated: Sets,
-    *,
-    size: str,
-    variables: Mapping[str, str],
-) -> Stage:
-    """A variant of a stage with the study's design, before any size or variable is applied."""
+    study: Study, variant: Variant, design: Design, *, has_images: bool
+) -> tuple[Stage, Sets]:
+    """A variant of a stage with the study's design, before any size or variable is applied.
+
+    Also returns the rest of that design, which is worked out after the size has been applied.
+    """
     name, shape = variant[0], json.loads(variant[1])
-    sets = {key: value for key, value in stated.items() if not _is_late(key, value)}
     config = config_named(str(shape.get(CONFIG, study.stages[name].config)))
     stage = Stage(config, label=name, latent=shape.get(LATENT), network=shape.get(NETWORK))
-    if CONFIG in shape and (network := stage.plain.get("backbone")):  # a factor chose the network
-        sets |= study.sizes.get(f"{network.get('name')}_{size}", {}).get(name, {})
-    if "images" in variables and stage.output == "image_vae":
-        sets.pop("data.train", None)  # it names a part of the videos
-    places = merged.changes("stages", name, "set")
-    for label in filter(Conditions(size=size).has_size, study.sizes):
-        places += merged.changes("sizes", label, name)
-    places.sort(key=lambda place: place.author == "user")
-    shaped = {key: value for key, value in shape.items() if key == BUCKETS}
-    factor = Change("factor", "the row's clips", shaped, "variable")
-    return stage.under(*attributed({"run": name} | sets, places), factor)
+    network = stage.plain.get("backbone") if CONFIG in shape else None  # a factor chose it
+    changes = design(name, network.get("name") if network else None)
+    if has_images and stage.output == "image_vae":
+        changes = _without(changes, ["data.train"])  # it names a part of the videos
+    final = layers.merged({"stage": name}, changes)
+    late = {k: v for k, v in final.sets.items() if _is_late(k, v) and found_at(final.plain, k) == v}
+    run = Change("design", "the study", {"run": name})
+    shaped = Change("factor", ROWS_CLIPS, {k: shape[k] for k in {BUCKETS} & {*shape}}, "variable")
+    return stage.under(run, *_without(changes, late), shaped), late
+
+
+def _is_late(key: str, value: Any) -> bool:
+    return key in (FLOPS, RATE_OF) or is_relative(value)
+
+
+def _without(changes: Sequence[Change], keys: Collection[str]) -> list[Change]:
+    return [replace(c, sets={k: v for k, v in c.sets.items() if k not in keys}) for c in changes]
 
 
 def _with_frames(stage: Stage, sized: Stage, frames: Any) -> Stage:
@@ -441,14 +431,15 @@ def _as_named(recipe: Recipe, videos: str | None) -> Recipe:
 
 
 def _stages(
-    study: Study, sets: Mapping[str, Mapping[str, Any]], recipe: Recipe
+    study: Study, settings: Mapping[Variant, Settings], recipe: Recipe
 ) -> dict[str, StageEntry]:
     """The study's stages with their overrides, after those that prepare the data."""
-    first = {name: _preparing(words) for name, words in preparations_of(recipe).items()}
-    return first | {
-        name: replace(entry, set=_on_clips(sets[name], recipe), after=(*first, *entry.after))
-        for name, entry in study.stages.items()
-    }
+    stages = {name: _preparing(words) for name, words in preparations_of(recipe).items()}
+    first = tuple(stages)
+    for name, entry in study.stages.items():
+        sets = _on_clips(settings[name, PLAIN].sets, recipe)
+        stages[name] = replace(entry, set=sets, after=(*first, *entry.after))
+    return stages
 
 
 def preparations_of(recipe: Recipe) -> dict[str, tuple[str, ...]]:

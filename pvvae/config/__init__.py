@@ -4,8 +4,8 @@ Begin at ``read_yaml`` and ``decode`` in ``codec.py``, which also finds the ship
 ``overrides.py`` merges configs and applies ``key.path=value``. ``reading.py`` parses any YAML or
 JSON file within size limits. Each config class stands beside the code that it configures.
 ``deepspeed_reading.py`` reads a DeepSpeed config, and ``deepspeed_file.py`` translates it into our
-keys. ``layers.py`` merges the changes that several places make to a stage, and gives each value's
-origin.
+keys. ``authors.py`` tells the user's values from ours. ``layers.py`` merges the changes that
+several places make to a stage, and gives each value's origin.
 """
 
 from pvvae.config.codec import check_ranges, decode, differences, encode, load_plugins, read_yaml

@@ -3,7 +3,7 @@
 A file may say ``extends:`` (one or several files, merged left to right, relative to itself) and
 ``plugins:`` (Python files that register networks). Mappings merge key by key; one that changes
 its ``name`` replaces the other whole, since the keys belong to the name; an optimizer keeps its
-rate and schedule. ``null`` means None.
+rate and schedule. A block's default is merged in the same way. ``null`` means None.
 Where ``extends: configs/...`` names no file relative to the YAML, it is the shipped config.
 """
 
@@ -52,15 +52,22 @@ def name_in_configs(path: Path) -> str | None:
 def shipped_name(path: Path) -> str | None:
     """``configs/...`` for a shipped config, wherever it is installed; None for any other file."""
     name = name_in_configs(path)
-    return name if name and name.partition("/")[2] in _listed(SHIPPED_CONFIGS) else None
+    return name if name in shipped_digests() else None
+
+
+def shipped_digests() -> Mapping[str, frozenset[str]]:
+    """The names of the shipped configs, each with the digests of its values."""
+    return _listed(SHIPPED_CONFIGS)
 
 
 @functools.cache
-def _listed(folder: Path) -> frozenset[str]:
-    """The shipped configs in a folder. Without the list, that is every config in it."""
-    if not (folder / SHIPPED_LIST).is_file():
-        return frozenset(path.relative_to(folder).as_posix() for path in folder.rglob("*.yaml"))
-    return frozenset(read_text(folder / SHIPPED_LIST).splitlines())
+def _listed(folder: Path) -> dict[str, frozenset[str]]:
+    """Without the list, every config in the folder is ours, and has no digests."""
+    if (folder / SHIPPED_LIST).is_file():
+        lines = [line.split() for line in read_text(folder / SHIPPED_LIST).splitlines() if line]
+    else:
+        lines = [[path.relative_to(folder).as_posix()] for path in folder.rglob("*.yaml")]
+    return {f"configs/{name}": frozenset(digests) for name, *digests in lines if name != "#"}
 
 
 # --- Reading, decoding and encoding
@@ -279,7 +286,9 @@ def _dataclass(target: Any, data: Any, where: str) -> Any:
     values = {}
     for name, field in fields.items():
         if name in data:
-            values[name] = _value(hints[name], data[name], _join(where, name))
+            block = block_default(field)
+            given = merge({name: block}, {name: data[name]})[name] if block else data[name]
+            values[name] = _value(hints[name], given, _join(where, name))
         elif field.default is dataclasses.MISSING and field.default_factory is dataclasses.MISSING:
             raise ConfigError(f"{_join(where, name)}: missing; {_called(target)} needs this key")
     try:
@@ -288,6 +297,16 @@ def _dataclass(target: Any, data: Any, where: str) -> Any:
         raise
     except (ValueError, ArithmeticError) as error:
         raise ConfigError(f"{where}: {error}" if where else str(error)) from None
+
+
+def block_default(field: dataclasses.Field[Any]) -> dict[str, Any]:
+    """What a field's default sets beyond its class. A block that is given in part keeps these."""
+    make = field.default_factory
+    default = field.default if make is dataclasses.MISSING else make()
+    if not dataclasses.is_dataclass(default):
+        return {}
+    usual = defaults_of(default) | {"name": None}
+    return {k: v for k, v in encode(default).items() if k not in usual or v != usual[k]}
 
 
 def _called(target: type[Any]) -> str:

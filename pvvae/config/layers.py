@@ -17,10 +17,10 @@ from typing import Any, Literal, get_args
 
 import yaml
 
-from pvvae.config.codec import find_config, read_yaml, shipped_name
-from pvvae.config.deepspeed_file import DEEPSPEED_KEY, deepspeed_beside
+from pvvae.config.authors import ConfigFile, config_files
+from pvvae.config.codec import read_yaml, shipped_name
+from pvvae.config.deepspeed_file import DEEPSPEED_KEY
 from pvvae.config.overrides import apply_values, dotted, expanded, write_override
-from pvvae.config.reading import read_config_file
 from pvvae.errors import ConfigError, one_line
 
 Layer = Literal["default", "config", "size", "variable", "design", "key", "factor", "derived"]
@@ -33,6 +33,7 @@ Conflict = Literal["yield", "skip", "refuse"]
 as a whole, or refuses that value."""
 LEFT_TO_US = ("denoiser.latent_channels",)
 """Keys whose null asks for the value that fits."""
+INTERVAL, LEAST_MINUTES = "loop.checkpoint_every", "loop.min_checkpoint_minutes"
 COMMAND_LINE = "the command line"
 ABSENT: Any = object()
 
@@ -83,26 +84,18 @@ def users_values(changes: Iterable[Change], plain: Mapping[str, Any]) -> dict[st
     }
 
 
-def config_files(path: Path) -> list[tuple[Path, dict[str, Any]]]:
-    """The files that a valid config extends and then the config itself, each with its own keys."""
-    data = read_config_file(path)
-    bases = data.pop("extends", None) or []
-    bases = [bases] if isinstance(bases, str) else bases
-    below = [one for base in bases for one in config_files(find_config(base, path.parent))]
-    return [*below, (path, data | deepspeed_beside(data, path))]
-
-
-def file_change(layer: Layer, file: Path, sets: Mapping[str, Any], section: str = "") -> Change:
-    """The values that a file gives. They are the user's unless the file is shipped."""
-    shipped = shipped_name(file)
-    source = f"{shipped or file}, {section}" if section else str(shipped or file)
-    return Change(layer, source, sets, "us" if shipped else "user")
+def file_change(
+    layer: Layer, file: ConfigFile, sets: Mapping[str, Any], section: str = ""
+) -> Change:
+    """Values that a file gives, or that one of its sections does."""
+    name = str(shipped_name(file.path) or file.path)
+    return Change(layer, f"{name}, {section}" if section else name, sets, file.author)
 
 
 def config_changes(path: Path) -> list[Change]:
     """What each of the files of a stage's config sets."""
     whole = read_yaml(path)
-    return [file_change("config", file, expanded(data, whole)) for file, data in config_files(path)]
+    return [file_change("config", file, expanded(file.data, whole)) for file in config_files(path)]
 
 
 def typed_changes(sets: Mapping[str, Any]) -> list[Change]:
@@ -166,6 +159,12 @@ def merged(base: Mapping[str, Any], changes: Iterable[Change], *, name: str = ""
                 overrules = {} if ours is ABSENT else {key: ours}
                 now = now.then(replace(again, sets={key: theirs}, overrules=overrules))
     return now
+
+
+def exact_interval(changes: Iterable[Change], plain: Mapping[str, Any]) -> dict[str, None]:
+    """The override by which our least time between checkpoints yields to the user's interval."""
+    mine = users_values(changes, plain)
+    return {LEAST_MINUTES: None} if INTERVAL in mine and LEAST_MINUTES not in mine else {}
 
 
 def overrulings(changes: Iterable[Change]) -> list[Change]:
@@ -232,6 +231,8 @@ def with_origins(resolved: Mapping[str, Any], changes: Sequence[Change]) -> str:
     def origin(path: str, value: Any) -> str:
         for key, stated, change in reversed(given):
             if key == path and not (stated in (None, "auto") and stated != value):
+                if path == LEAST_MINUTES and stated != value:
+                    return f"derived: {INTERVAL} is kept exactly"
                 is_replaced = path == "optimizer.lr" and not _is_same_number(stated, value)
                 return "derived: the optimizer's own rate" if is_replaced else str(change.origin)
             if f"{path}.".startswith(f"{key.removesuffix('.like')}.") and stated != {}:

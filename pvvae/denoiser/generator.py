@@ -19,6 +19,7 @@ from pvvae.denoiser.rollout import frames_of, learned_groups
 from pvvae.errors import ConfigError, quoted
 from pvvae.model import PredictiveVAE
 from pvvae.pretrained.box import located
+from pvvae.pretrained.checkpoint_weights import is_young_in_study
 from pvvae.pretrained.denoisers import generator_facts, load_denoiser
 from pvvae.pretrained.generator_files import FileRecord, GeneratorFacts, is_pipeline, write_pipeline
 from pvvae.pretrained.runs import trained_frames, trained_sizes, vae_config
@@ -241,7 +242,8 @@ def open_as_scored(source: str | Path, *, vae: Path | None = None) -> Generator:
                 say(f"{scored.latte}: decoding with {vae}")
             except ConfigError as error:
                 say(f"{scored.latte}: its fine-tuned decoder is left out: {error}")
-    return replace(generator, facts=facts, decoder=vae, average=scored.average)
+    average = scored.average and not is_young_in_study(Path(scored.latte))
+    return replace(generator, facts=facts, decoder=vae, average=average)
 
 
 # --- Choosing classes

@@ -153,7 +153,10 @@ class EngineConfig:
     code uses 0.9999."""
     ema_warmup: bool = False
     """Limit the EMA's decay to n / (n + 9) at update n, so that it covers about the last tenth of
-    the run. The initial weights are no part of the average in either case."""
+    the run."""
+    ema_from_start: bool = field(default=False, metadata={"omit_default": True})
+    """Begin the EMA as the initial weights, which it forgets only slowly, as Latte's public code
+    does. Otherwise they are no part of it."""
     autotune: bool | None = None
     """Let cuDNN time its convolution kernels for each new shape and keep the fastest. null is true
     unless ``deterministic``. This key and the next two apply to the whole training step: where a
@@ -199,14 +202,16 @@ class EngineConfig:
     def decay_at(self, update: int, *, clean: bool = False) -> float:
         """EMA decay at the optimizer's ``update``, counted from 1.
 
-        With ``clean``, the initial weights get no share of the average.
+        With ``clean``, the initial weights get no share of the average, unless ``ema_from_start``.
         """
         assert self.ema_decay is not None
         decay = self.ema_decay
         if self.ema_warmup:
             return min(decay, update / (update + 9))
+        if self.ema_from_start or not clean:
+            return decay
         # The same weighting of the updates so far, scaled to sum to 1, as in Adam's correction.
-        return 1 - (1 - decay) / (1 - decay**update) if clean else decay
+        return 1 - (1 - decay) / (1 - decay**update)
 
 
 def deepspeed_settings(

@@ -12,7 +12,7 @@ from arch.interface import Denoiser, DenoiserConfig
 from pvvae import config as codec
 from pvvae.errors import ConfigError
 from pvvae.pretrained.box import WEIGHTS, is_boxed_latte, latte_facts, located
-from pvvae.pretrained.checkpoint_weights import open_network, say_if_young
+from pvvae.pretrained.checkpoint_weights import open_network
 from pvvae.pretrained.generator_files import (
     GeneratorFacts,
     check_complete,
@@ -30,8 +30,6 @@ from pvvae.pretrained.weight_files import fill, open_tensors
 from pvvae.run.fingerprints import path_in_run
 from pvvae.run.folder import is_run, read_config, run_of
 from pvvae.run.progress import say
-
-WITHOUT_AVERAGE = "to do without the average, give --no-average, or average=false in a config"
 
 
 def holds_denoiser(source: Path) -> bool:
@@ -52,7 +50,7 @@ def load_denoiser(run: Path, *, step: int | None = None, average: bool = True) -
         ConfigError: if it holds no denoiser.
     """
     denoiser = denoiser_config(run).build()
-    weights = _weights(run, step=step, average=average, remedy=WITHOUT_AVERAGE)
+    weights = _weights(run, step=step, average=average)
     fill(denoiser, weights, where=str(run))
     return denoiser.eval().requires_grad_(False)
 
@@ -126,14 +124,11 @@ def _run_config(source: Path) -> dict[str, Any]:
 
 
 def _weights(
-    source: Path, *, remedy: str, step: int | None = None, average: bool = True
+    source: Path, *, step: int | None = None, average: bool = True
 ) -> Mapping[str, Tensor]:
     folder = located(source)
     if not _is_packed(folder):
-        found = checkpoint_of(folder, step)
-        if average:
-            say_if_young(run_of(folder), found.step, remedy=remedy)
-        return open_network(found.folder, "denoiser", average=average)
+        return open_network(checkpoint_of(folder, step).folder, "denoiser", average=average)
     if step is not None or not average:
         raise ConfigError(
             f"{source}: has only one set of weights; name its run to choose a step or to do "
@@ -179,8 +174,7 @@ def start_denoiser(
         ConfigError: if that run trained another denoiser.
     """
     check_denoiser_start(config, run)
-    remedy = "to start without the average, name an export made with --no-average"
-    weights = dict(_weights(run, remedy=remedy))
+    weights = dict(_weights(run))
     if config.num_classes:
         before, known = denoiser_config(run).num_classes, _class_rows(run) if classes else {}
         rows = [known.get(name, before) for name in classes] or [before] * config.num_classes

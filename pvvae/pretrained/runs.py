@@ -12,7 +12,7 @@ from pvvae import config as codec
 from pvvae.errors import ConfigError, said_of
 from pvvae.model import Pad, PredictiveVAE
 from pvvae.pretrained.box import resolve_vae
-from pvvae.pretrained.checkpoint_weights import open_network, read_network, say_if_young
+from pvvae.pretrained.checkpoint_weights import open_network, read_network
 from pvvae.pretrained.inherited import weight_facts
 from pvvae.pretrained.stored_facts import Sizes
 from pvvae.pretrained.vae_folder import WEIGHTS, read_folder, read_published_config
@@ -145,11 +145,7 @@ def load_vae_weights(
         ConfigError: if that run trained another backbone.
     """
     check_vae_run(backbone, run)
-    checkpoint = checkpoint_of(run, step)
-    say_if_young(
-        run_of(run), checkpoint.step, remedy="`pvvae export --no-average` writes the last ones"
-    )
-    found = checkpoint.folder
+    found = checkpoint_of(run, step).folder
     fill(vae, _with_pad(vae, open_network(found, "vae")), where=f"{found}/vae")
 
 

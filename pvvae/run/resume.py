@@ -13,18 +13,21 @@ from typing import Any
 
 from pvvae import config as codec
 from pvvae.config import layers
+from pvvae.config.authors import config_files
 from pvvae.config.codec import find_config, name_in_configs, restricted, shipped_name, with_defaults
 from pvvae.config.deepspeed_file import DEEPSPEED_KEY, deepspeed_beside, deepspeed_keys
 from pvvae.config.reading import read_config_file
 from pvvae.errors import ConfigError
 from pvvae.run.completeness import lost_file
 from pvvae.run.data_seen import DIGITS, LATENTS, data_named, data_seen, index_digest, value_at
-from pvvae.run.declarations import declared_inputs, interface_of, read_provenance
+from pvvae.run.declarations import PROVENANCE, declared_inputs, interface_of, read_provenance
 from pvvae.run.fingerprints import digest_of
-from pvvae.run.folder import checkpoint_folders, is_begun, is_finished, read_config
+from pvvae.run.folder import checkpoint_folders, is_begun, is_finished, read_config, run_of
 from pvvae.run.inputs import Change, OutOfDateError, has_moved, in_words
 from pvvae.run.outdated import blocking, outdating
+from pvvae.stored.begun import former_releases
 from pvvae.stored.runs import keys_in_command, migrated_settings
+from pvvae.stored.steps import CLEAN_AVERAGE
 
 # --- What the user asked for
 
@@ -58,14 +61,19 @@ def request_of(path: Path, sets: Mapping[str, Any], *, run: Path | None = None) 
     """Find the shipped configs and user-set keys of a valid config file and its overrides.
 
     A file that a begun ``run`` has recorded as shipped stays so, and the run keeps its values.
+    The user's edits of a shipped file are theirs, unless an earlier release began the run.
     """
     recorded = value_at(read_provenance(run), "request.shipped") if run and is_begun(run) else None
     as_shipped = recorded if isinstance(recorded, list) else []
+    heeds_edits = not (run and former_releases([run / PROVENANCE]))
     shipped, stated = [], set(_stated(sets))
     files = [path]
     for file in files:
         if (name := name_in_configs(file)) and (shipped_name(file) or name in as_shipped):
             shipped.append(name)
+            for one in config_files(file) if heeds_edits else ():
+                is_edit = one.author == "user" and shipped_name(one.path)
+                stated.update(_stated(one.data) if is_edit else ())
             continue
         data = read_config_file(file)
         bases = data.pop("extends", None) or []
@@ -405,6 +413,33 @@ def stored_settings(
         if layers.found_at(current, key) is layers.ABSENT:
             settings = _without(settings, key.split("."))
     return settings
+
+
+FROM_START = "engine.ema_from_start"
+
+
+def has_fixed_decay(plain: Mapping[str, Any]) -> bool:
+    """Whether a stage trains a moving average on which ``FROM_START`` has an effect."""
+    is_fixed = value_at(plain, "engine.ema_decay") and not value_at(plain, "engine.ema_warmup")
+    return bool(is_fixed) and interface_of(plain).trains
+
+
+def has_clean_average(run: Path) -> bool:
+    """Whether a begun run's moving average leaves the initial weights out."""
+    is_able = read_provenance(run).get(CLEAN_AVERAGE) is True
+    return is_able and not value_at(read_config(run), FROM_START)
+
+
+def averaging_from_start(plain: Mapping[str, Any], folder: Path) -> dict[str, bool]:
+    """The override for a run among others whose averages began as the initial weights.
+
+    A run that has begun, and a branch of one, have their kind of average, and keep their config.
+    """
+    if not has_fixed_decay(plain) or value_at(plain, FROM_START):
+        return {}
+    begun = filter(is_begun, (folder, run_of(Path(plain.get("branch") or folder))))
+    is_wanted = next((value_at(read_config(run), FROM_START) for run in begun), True)
+    return {FROM_START: True} if is_wanted else {}
 
 
 def _without(stored: Any, path: list[str]) -> Any:

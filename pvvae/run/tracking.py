@@ -24,6 +24,7 @@ from pvvae.files import write_json, write_text
 from pvvae.run.declarations import read_provenance
 from pvvae.run.progress import say
 from pvvae.run.readers import STARTED_AT
+from pvvae.run.resume import CURRENT_REQUEST
 
 FILE = "wandb_id"
 """In the run folder: the id by which wandb and trackio know the run."""
@@ -127,7 +128,8 @@ class _Wandb:
         if config.wandb == "online":
             _check_account()
         identity, variables = _identity(folder)
-        is_chosen = config.project != TrackingConfig.project
+        stated = request.stated if (request := CURRENT_REQUEST.get()) else ()
+        is_chosen = "tracking.project" in stated or config.project != TrackingConfig.project
         home = Path(os.environ.get("WANDB_DIR") or folder)
         begin = partial(
             wandb.init,

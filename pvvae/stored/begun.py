@@ -1,15 +1,18 @@
 """The overrides with which a pipeline or a study goes on as an earlier release began it.
 
-Before 0.9.0, some values of ours replaced the user's, and some results had other designs. Each such
+Earlier, some values of ours replaced the user's, and some results had other designs. Each such
 behaviour is an ordinary override today. It holds for every stage, whether or not that has started.
 """
 
-from collections.abc import Callable, Iterable, Sequence
-from contextlib import suppress
+import dataclasses
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from contextlib import contextmanager, suppress
+from contextvars import ContextVar
 from pathlib import Path
 from typing import Any
 
-from pvvae.config.codec import name_in_configs
+from pvvae.config.authors import COMPARES_FILES
+from pvvae.config.codec import block_default, defaults_of, encode, name_in_configs
 from pvvae.config.layers import Change
 from pvvae.config.overrides import merge, write_override
 from pvvae.errors import ConfigError
@@ -19,6 +22,21 @@ SECTIONS = ("with_size.", "with_balls.", "with_variables.", "optional.")
 """The parts of a study that could not be changed from the command line before 0.8.0."""
 WITHOUT_FOOTAGE = "with_footage=null"
 """The override that gives a study the design which it had before 0.10.0."""
+BY_PLACE = "compare_files=false"
+"""The override under which a file's place decides whose values it has, as it did before 0.10.0."""
+WITHOUT_BLOCK_DEFAULTS = "block_defaults=false"
+"""The override under which a block that a study sets in part loses its other values."""
+HAS_BLOCK_DEFAULTS: ContextVar[bool] = ContextVar("has_block_defaults", default=True)
+RULES = (BY_PLACE, WITHOUT_BLOCK_DEFAULTS)
+"""These decide how files are read, so they cannot be keys of those files."""
+
+
+@contextmanager
+def under_rules(words: Sequence[str]) -> Iterator[list[str]]:
+    """Apply those of ``RULES`` that are among the words within this block, and yield the others."""
+    compares, has_defaults = (rule not in words for rule in RULES)
+    with COMPARES_FILES.set(compares), HAS_BLOCK_DEFAULTS.set(has_defaults):
+        yield [word for word in words if word not in RULES]
 
 
 def is_before_footage(files: Iterable[Path]) -> bool:
@@ -29,7 +47,23 @@ def is_before_footage(files: Iterable[Path]) -> bool:
 def former_releases(files: Iterable[Path]) -> list[Release]:
     """The releases with other rules than today's that wrote any of these files, oldest first."""
     found = {max(release, (0, 7)) for release in map(release_of, files) if release}
-    return sorted(release for release in found if release < (0, 9))
+    return sorted(release for release in found if release < (0, 10))
+
+
+def former_blocks(plain: Mapping[str, Any], config: Any, prefix: str = "") -> dict[str, Any]:
+    """The overrides that give ``plain``, which is ``config`` today, its values of before 0.10.0.
+
+    A block that was given in part then lost its default, and took the other keys from its class.
+    """
+    found: dict[str, Any] = {}
+    for field in dataclasses.fields(config):
+        given, block = plain.get(field.name), getattr(config, field.name)
+        if isinstance(given, Mapping) and dataclasses.is_dataclass(block):
+            path, lost = f"{prefix}{field.name}.", block_default(field).keys() - {"name", *given}
+            usual = defaults_of(block).items()
+            found |= {path + k: v for k, v in usual if k in lost and v != encode(getattr(block, k))}
+            found |= former_blocks(given, block, path)
+    return found
 
 
 def had_shared_clip_keys(run: Path) -> bool:
@@ -40,9 +74,11 @@ def had_shared_clip_keys(run: Path) -> bool:
 
 def study_words(words: Sequence[str], release: Release, *, has_variables: bool) -> list[str]:
     """The command line that gives a study the design which ``words`` gave it in that release."""
+    if release >= (0, 9):
+        return [*RULES, *words]
     heeded = [word for word in words if release >= (0, 8) or not word.startswith(SECTIONS)]
     unadapted = [] if has_variables else ["with_variables=null"]
-    return ["exact_scores=false", "hash_plugins=false", *unadapted, *heeded]
+    return ["exact_scores=false", "hash_plugins=false", *RULES, *unadapted, *heeded]
 
 
 def former_values(overrulings: Iterable[Change], release: Release) -> list[str]:
@@ -51,7 +87,9 @@ def former_values(overrulings: Iterable[Change], release: Release) -> list[str]:
     for change in overrulings:
         # 0.8.0 took every file below configs for ours, and kept the rates of another optimizer.
         is_below = name_in_configs(Path(change.source.partition(", ")[0])) is not None
-        if release < (0, 8) or is_below or change.author == "us":
+        held = release < (0, 8) or (release < (0, 9) and (is_below or change.author == "us"))
+        # Until 0.9.0, an entry of `sizes` such as mini_balls replaced the user's entry for mini.
+        if held or (change.layer != "size" and ", sizes." in change.source):
             values = merge(values, change.overrules)
     return [write_override(path, value) for path, value in values.items()]
 

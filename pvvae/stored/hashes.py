@@ -102,6 +102,17 @@ def _without_null(plain: Mapping[str, Any], path: Sequence[str]) -> dict[str, An
     return {k: v for k, v in plain.items() if k != first or rest or v is not None}
 
 
+# --- The rows of scaling laws
+
+
+def as_in_laws(sets: Mapping[str, Any]) -> dict[str, Any]:
+    """A stage's overrides without one that the sizes for CPUs only implied before 0.10.0.
+
+    A law's rows state all overrides of their stage, so their hashes would cover it.
+    """
+    return {k: v for k, v in sets.items() if (k, v) != ("discriminator_engine.zero_stage", 2)}
+
+
 # --- The names of counted FLOPs
 
 

@@ -127,8 +127,8 @@ class LoopConfig:
     only."""
     min_checkpoint_minutes: Positive | None = None
     """Minimum number of minutes between periodic checkpoints, which applies only while
-    ``checkpoint_every`` has its default value. Any other interval that you set is kept exactly, and
-    null skips none."""
+    ``checkpoint_every`` has its default value. If you set that interval but not this key, it is
+    kept exactly. null skips none."""
     keep_last: Count = 2
     """Number of recent checkpoints to keep. The one with the best validation score is kept too."""
     keep_older: Number = 0

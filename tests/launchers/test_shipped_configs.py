@@ -9,6 +9,7 @@ import pytest
 from launchers import cli
 from launchers.shipped_configs import config_named, short_name
 from pvvae.config.codec import SHIPPED_CONFIGS
+from tools import shipped
 
 OWN = "configs/own/8gb.yaml"
 
@@ -44,7 +45,7 @@ def test_a_name_that_nothing_has_is_left_as_it_was_typed(
 
 def test_the_list_of_shipped_configs_is_complete():
     lines = (SHIPPED_CONFIGS / "shipped.txt").read_text().splitlines()
-    listed = {line for line in lines if not line.startswith("#")}
+    listed = {line.split()[0] for line in lines if not line.startswith("#")}
     there = {
         path.relative_to(SHIPPED_CONFIGS).as_posix() for path in SHIPPED_CONFIGS.rglob("*.yaml")
     }
@@ -55,3 +56,9 @@ def test_the_list_of_shipped_configs_is_complete():
         )
         there &= set(git.stdout.splitlines()) or there
     assert there - listed == set(), "add these to configs/shipped.txt"
+
+
+def test_the_list_has_the_digests_of_the_shipped_values():
+    pairs = zip(shipped.listing().splitlines(), shipped.FILE.read_text().splitlines(), strict=True)
+    edited = [now.split()[0] for now, listed in pairs if now != listed]
+    assert edited == [], "run `python -m tools.shipped`, or these edits count as a user's"

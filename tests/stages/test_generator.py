@@ -15,8 +15,8 @@ from pvvae.data.video.video import probe, read_video, write_video
 from pvvae.denoiser.generator import open_generator, split_classes
 from pvvae.errors import ConfigError
 from pvvae.pretrained.box import open_box
+from pvvae.pretrained.checkpoint_weights import read_network
 from pvvae.pretrained.denoisers import load_denoiser
-from pvvae.run import run as run_module
 from pvvae.run.folder import read_config
 from tests.stages.flat_project import clips, flat, pack, sample, train
 from tools import make_box
@@ -133,21 +133,33 @@ def test_a_young_average_holds_none_of_the_initial_weights(capsys):
     first, last = (load_denoiser(run, step=step, average=False).state_dict() for step in (1, 2))
     mean = {name: (first[name] + last[name]) / 2 for name in last}
     torch.testing.assert_close(load_denoiser(run).state_dict(), mean, atol=1e-5, rtol=0)
-    assert "initial ones" not in capsys.readouterr().err
+    assert "initial weights" not in capsys.readouterr().err
 
 
-def test_a_young_average_of_an_earlier_release_is_named_and_can_be_left_out(capsys, monkeypatch):
-    monkeypatch.setattr(run_module, "_has_clean_average", lambda plain: False)
-    train("latte", "run=runs/slow", "engine.ema_decay=0.9999")
-    capsys.readouterr()
-    averaged = sample("--num", 1, run="runs/slow")
-    said = capsys.readouterr().err
-    assert "0.9999^2 = 100.0% the initial ones" in said and "--no-average" in said
-    last = sample("--num", 1, "--no-average", run="runs/slow", out="last")
-    assert np.array_equal(last, sample("--num", 1, "--no-average", out="same_steps"))
-    assert not np.array_equal(last, averaged)
-    sample("--num", 1, out="old_enough")
-    assert "initial" not in capsys.readouterr().err
+@pytest.mark.parametrize("run", ["runs/slow", "study/runs/latte/seed0-0123abcd"])
+def test_an_average_that_is_mostly_the_initial_weights_is_neither_sampled_nor_exported(run):
+    train("latte", f"run={run}", "engine.ema_decay=0.9999", "engine.ema_from_start=true")
+    last = load_denoiser(Path(run), average=False).state_dict()
+    expected = sample("--num", 1, "--no-average", run=run, out="last")
+    assert np.array_equal(sample("--num", 1, run=run), expected)
+    assert cli.main(["export", run, "latte.safetensors"]) == 0
+    torch.testing.assert_close(load_denoiser(Path("latte.safetensors")).state_dict(), last)
+    # A study's own stages score this run as they have scored its other runs.
+    loaded = load_denoiser(Path(run)).state_dict()
+    assert all(loaded[name].equal(last[name]) for name in last) == (run == "runs/slow")
+
+
+def test_a_vae_keeps_a_young_average_only_for_the_latents_that_an_earlier_release_made():
+    def is_last():
+        checkpoint = Path("runs/vae/checkpoints/step_00000001")
+        taken, last = (read_network(checkpoint, "vae", average=one) for one in (True, False))
+        return all(taken[name].equal(last[name]) for name in last)
+
+    train("vae", "engine.ema_decay=0.9999", "engine.ema_from_start=true")
+    train("latents", "vae=runs/vae", "run=runs/own")
+    assert is_last()
+    Path("runs/own/provenance.json").write_text('{"pvvae_version": "0.9.0"}')
+    assert not is_last()
 
 
 def test_fine_tuning_keeps_classes_by_name():

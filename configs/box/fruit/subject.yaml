@@ -19,7 +19,7 @@ set:
   objective: {weight_lpips: 0.0, weight_gan: 0.0}   # AlexNet's LPIPS adds a fine pattern that does not turn
   optimizer: {name: muon, lr: 2e-3, weight_decay: 0.02, warmup: 30, schedule: cooldown, cooldown: 0.5}
   engine: {precision: fp32, activation_checkpointing: none}
-  discriminator_engine: {precision: fp32}
+  discriminator_engine: {zero_stage: 2, precision: fp32}
   loop: {log_every: 100, evaluate_every: 2000, checkpoint_every: 500}
   predictive: {steps: 20000, discriminator: null}
   decoder_finetune: {steps: 4000, discriminator: null}

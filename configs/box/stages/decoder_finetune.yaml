@@ -4,5 +4,5 @@
 extends: predictive.yaml
 stage: decoder_finetune
 steps: 2500
-objective: {max_drop_ratio: 0.75}
+objective: {max_drop_ratio: 0.75, gan_start: 5000}
 optimizer: {lr: 7e-4, schedule: cosine, final_ratio: 0.02, warmup: 50}

@@ -6,5 +6,5 @@ stage: decoder_finetune
 run: runs/lapped/cpu/cnn/decoder_finetune
 init: runs/lapped/cpu/cnn/predictive
 steps: 500
-objective: {max_drop_ratio: 0.0, drop: batch, weight_predicted: null, weight_lpips: 0.05, lpips_net: alex, lpips_frames: 2}
+objective: {max_drop_ratio: 0.0, gan_start: 5000, drop: batch, weight_predicted: null, weight_lpips: 0.05, lpips_net: alex, lpips_frames: 2}
 optimizer: {lr: 6e-4}

@@ -276,12 +276,7 @@ def _weights(arguments: argparse.Namespace, *, generates: bool) -> int:
     from safetensors.torch import save_file
 
     from pvvae.denoiser.generator import generator_metadata
-    from pvvae.pretrained.checkpoint_weights import (
-        NEVER_AVERAGED,
-        networks_in,
-        read_network,
-        say_if_young,
-    )
+    from pvvae.pretrained.checkpoint_weights import is_young, networks_in, read_network
     from pvvae.pretrained.inherited import file_metadata, weight_facts
     from pvvae.pretrained.runs import checkpoint_of, vae_config
     from pvvae.pretrained.scored_runs import holds_runs, scored_generator
@@ -307,9 +302,8 @@ def _weights(arguments: argparse.Namespace, *, generates: bool) -> int:
     if out.is_dir():
         raise ConfigError(f"{out}: is a folder; name a file, like {out / name}.safetensors")
     check_ending(out, ".safetensors", what="a file of weights")  # by which stages know it
-    weights = read_network(found.folder, name, average=not arguments.no_average)
-    if name != NEVER_AVERAGED and not arguments.no_average:
-        say_if_young(run_of(run), found.step, remedy="--no-average writes those of the last step")
+    takes_last = arguments.no_average or (name == "denoiser" and is_young(found.folder))
+    weights = read_network(found.folder, name, average=not takes_last)
     metadata = file_metadata(weight_facts(run) if name == "vae" else WeightFacts())
     if name == "vae":
         metadata |= network_metadata(*vae_config(run)) | prediction_metadata(prediction_facts(run))

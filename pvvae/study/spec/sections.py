@@ -1,30 +1,21 @@
 """Merging a study's files, their conditional sections and the command line into one mapping.
 
-A shipped section, such as ``with_size`` or ``sizes``, never replaces a value that the user gave.
+A shipped section, such as ``with_size``, never replaces a value that the user gave. A stage's
+``set``, its ``sizes`` and its rows stay apart here, since they are layers of that stage.
 """
 
 import functools
 from collections.abc import Iterator, Mapping, Sequence
-from copy import deepcopy
 from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any
 
 from pvvae import config as codec
-from pvvae.config.codec import find_config, shipped_name
-from pvvae.config.layers import (
-    ABSENT,
-    COMMAND_LINE,
-    Change,
-    config_files,
-    file_change,
-    found_at,
-)
-from pvvae.config.overrides import dotted
+from pvvae.config.authors import ConfigFile, Keys, config_files, leaves, nested
+from pvvae.config.codec import find_config
+from pvvae.config.layers import ABSENT, COMMAND_LINE, Change, file_change, found_at
 from pvvae.errors import ConfigError
 
-Files = list[tuple[Path, dict[str, Any]]]
-Keys = tuple[Any, ...]
 SECTIONS = ("with_variables", "with_size", "with_footage", "with_balls", "optional", "added")
 REMOVABLE = {"stages": 1, "measures": 1, "costs": 1, "sizes": 1, "slurm": 1, "factors": 3}
 """The keys in which a section removes an entry with null, and down to which depth."""
@@ -99,13 +90,14 @@ def merge_study(path: Path, overrides: Sequence[str], conditions: Conditions) ->
     """
     whole, typed = codec.read_yaml(path), codec.apply_overrides({}, overrides)
     files = config_files(path)
-    choice = conditions.choice(whole, [*(own for _, own in files), typed])
+    choice = conditions.choice(whole, [*(file.data for file in files), typed])
     footage = found_at(whole, ("with_footage", conditions.size))
     has_footage = isinstance(footage, str) and not (conditions.on_balls or conditions.moves_camera)
     files, replaced = _with_design(files, choice)
     if replaced is not None:
-        plugins = [str((f.parent / p).resolve()) for f, d in files for p in d.get("plugins") or ()]
-        whole = _merge_all([data for _, data in files]) | {"plugins": list(dict.fromkeys(plugins))}
+        plugins = (f.path.parent / name for f in files for name in f.data.get("plugins") or ())
+        whole = _merge_all(files)
+        whole["plugins"] = list(dict.fromkeys(str(one.resolve()) for one in plugins))
     whole = codec.merge(whole, {key: typed[key] for key in SECTIONS if key in typed})
     data, applied = _with_sections(path, _merged(whole, replaced), typed, conditions, choice)
 
@@ -115,33 +107,32 @@ def merge_study(path: Path, overrides: Sequence[str], conditions: Conditions) ->
                 own = codec.merge(own, section)
         return {key: value for key, value in own.items() if key not in (*SECTIONS, "plugins")}
 
-    parts = [file_change("design", file, view(own)) for file, own in files]
+    parts = [file_change("design", file, view(file.data)) for file in files]
     parts.append(Change("key", COMMAND_LINE, codec.merge(view(typed), typed), "user"))
-    mine = view(_merge_all([own for file, own in files if not shipped_name(file)]))
     overruled: dict[Keys, Any] = {}
     if applied or replaced:
-        stated = codec.merge(mine, view(typed))
+        stated = codec.merge(view(_users_keys(files)), view(typed))
         data, overruled = _with_users_keys(data, stated, conditions, typed=typed)
-    data = deepcopy(codec.apply_overrides(data, overrides))
-    for own in (mine, typed):
-        later = {} if own is typed else typed
-        overruled |= _keep_stage_keys(path, data, own, conditions, later=later)
+    data = codec.apply_overrides(data, overrides)
+    _check_stages(path, data.get("stages"))
     data["laws"] = _without_nulls(data.get("laws"), 1)
     return MergedStudy(data, parts, overruled, has_footage)
 
 
-def _with_design(files: Files, choice: Keys) -> tuple[Files, dict[str, Any] | None]:
+def _with_design(
+    files: list[ConfigFile], choice: Keys
+) -> tuple[list[ConfigFile], dict[str, Any] | None]:
     """Where a section names a file, put that in the place of the file that has the section.
 
     Also returns the values in which the two differ, among the keys that the user's files state.
     """
-    for number, (file, data) in reversed(list(enumerate(files))):
+    for number, (file, data, author) in reversed(list(enumerate(files))):
         if None in (name := found_at(data, choice), data.get(choice[0], ABSENT)):
             break
         if isinstance(name, str):
             design = find_config(name, file.parent)
             above = files[number + 1 :]
-            stated = _merge_all([own for other, own in above if not shipped_name(other)])
+            stated = _users_keys(above)
             changed = _difference(codec.read_yaml(file), codec.read_yaml(design), stated)
             if isinstance(variables := changed.get("variables"), dict):
                 for key in ("size", "videos"):
@@ -150,7 +141,7 @@ def _with_design(files: Files, choice: Keys) -> tuple[Files, dict[str, Any] | No
                 k: v for k, v in changed.items() if k not in (*SECTIONS, "plugins", "folder")
             }
             folder = {key: value for key, value in codec.read_yaml(file).items() if key == "folder"}
-            kept = [] if choice[0] == "with_footage" else [(file, folder)]
+            kept = [] if choice[0] == "with_footage" else [ConfigFile(file, folder, author)]
             return [*config_files(design), *kept, *above], changed
     return files, None
 
@@ -201,7 +192,7 @@ def _with_users_keys(
 ) -> tuple[dict[str, Any], dict[Keys, Any]]:
     """Put back what the user's files say. Also returns what our sections had given the runs."""
     overruled: dict[Keys, Any] = {}
-    for keys, value in _leaves(mine):
+    for keys, value in leaves(mine):
         now = found_at(data, keys)
         holds = now == value or (value is None and now is ABSENT)
         holds = holds or (value == {} and now is not ABSENT)
@@ -210,69 +201,27 @@ def _with_users_keys(
             continue
         is_removal = value is None and isinstance(now, Mapping)
         overruled |= {keys: now} if keys[0] in SHAPING_RUNS and not is_removal else {}
-        data = _merged(data, functools.reduce(lambda v, key: {key: v}, reversed(keys), value))
+        data = _merged(data, nested(keys, value))
     return data, overruled
 
 
-def _keep_stage_keys(
-    path: Path,
-    data: dict[str, Any],
-    own: Mapping[str, Any],
-    conditions: Conditions,
-    *,
-    later: Mapping[str, Any],
-) -> dict[Keys, Any]:
-    """Let the user's keys of a stage win over other spellings of them, and over ``sizes``.
-
-    Returns the values that they replace.
-    """
-    overruled: dict[Keys, Any] = {}
-    stages, sizes = (_mapping(data, key) for key in ("stages", "sizes"))
-    for name, entry in stages.items():
-        if not (mine := _flat(own, "stages", name, "set")) or not (sets := _mapping(entry, "set")):
-            continue
-        if not entry.keys() & {"config", "command"}:
+def _check_stages(path: Path, stages: Any) -> None:
+    """Refuse keys for a stage that only another design has. Decoding refuses other mistakes."""
+    for name, entry in stages.items() if isinstance(stages, Mapping) else ():
+        if isinstance(entry, Mapping) and entry.get("set") and not {"config", "command"} & {*entry}:
             others = ", ".join(str(other) for other in stages if other != name)
             raise ConfigError(
                 f"{path}: stages.{name}: with these variables, the study has no such stage; give "
                 f"it a config or a command, or choose from {others}"
             )
-        mine = {k: v for k, v in mine.items() if k not in _flat(later, "stages", name, "set")}
-        for label in (None, *filter(conditions.has_size, sizes)):
-            target = sets if label is None else _mapping(sizes, label, name)
-            also_mine = _flat(own, "sizes", label, name) | _flat(later, "sizes", label, name)
-            for key, value in mine.items():
-                now = found_at(codec.apply_values({}, _texts(sets | target)), key)
-                if value not in (now, {}) and key not in also_mine:
-                    overruled["stages", name, "set", key] = now
-                    target.pop(key, None)
-                    target[key] = value
-    return overruled
 
 
-def _mapping(data: Any, *keys: Any) -> dict[Any, Any]:
-    """The mapping at a path. Anything else counts as empty here, and decoding refuses it."""
-    return found if isinstance(found := found_at(data, keys), dict) else {}
+def _merge_all(files: Sequence[ConfigFile]) -> dict[str, Any]:
+    return functools.reduce(codec.merge, (file.data for file in files), dict[str, Any]())
 
 
-def _texts(sets: Mapping[Any, Any]) -> dict[str, Any]:
-    return {str(key): value for key, value in sets.items()}
-
-
-def _flat(data: Any, *keys: Any) -> dict[str, Any]:
-    return dotted(codec.apply_values({}, _texts(_mapping(data, *keys))))
-
-
-def _leaves(data: Mapping[Any, Any], above: Keys = ()) -> Iterator[tuple[Keys, Any]]:
-    for key, value in data.items():
-        if isinstance(value, Mapping) and value:
-            yield from _leaves(value, (*above, key))
-        else:
-            yield (*above, key), value
-
-
-def _merge_all(parts: Sequence[Mapping[str, Any]]) -> dict[str, Any]:
-    return functools.reduce(codec.merge, parts, dict[str, Any]())
+def _users_keys(files: Sequence[ConfigFile]) -> dict[str, Any]:
+    return _merge_all([file for file in files if file.author == "user"])
 
 
 def _merged(data: dict[str, Any], changes: Any) -> dict[str, Any]:

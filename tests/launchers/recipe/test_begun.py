@@ -4,13 +4,17 @@ from pathlib import Path
 
 import pytest
 
+from launchers.pipelines.pipeline import read_pipeline
 from launchers.studies.request import read
 from pvvae.config.codec import find_config
+from pvvae.config.reading import read_config_file
 from pvvae.errors import ConfigError
 from pvvae.files import write_json, write_text
 from stages import program
 from tests.launchers.recipe.conftest import configs_of, paper
-from tests.launchers.recipe.own_files import PREDICTION, begin, file
+from tests.launchers.recipe.own_files import PREDICTION, begin, edit, file, latte
+
+PIPELINE = "{folder: p, result: p, commands: [pvvae train first.yaml, pvvae train second.yaml]}"
 
 
 def test_a_pipeline_keeps_the_runs_that_lack_a_file_below_configs(checkout):
@@ -103,7 +107,7 @@ def study(name, words, seeds):
             {"stages": {"vae": {"set": {"steps": 77}}}},
             "size=tiny",
             "vae/seed1-373f74e6",
-            "with stages.vae.set.steps=",
+            "with vae.steps=",
         ),
     ],
 )
@@ -159,3 +163,101 @@ def test_the_rows_of_a_study_keep_their_rates_although_they_have_not_started():
     write_json(first / "provenance.json", {"pvvae_version": "0.8.0"})
     write_text(first / "config.yaml", "seed: 1")
     assert rates() == [5e-5, 5e-5]
+
+
+def test_a_run_and_a_pipeline_keep_the_values_of_a_block_that_was_set_in_part():
+    write_text(Path("p.yaml"), PIPELINE)
+    for name in ("first", "second"):
+        latte(f"{name}.yaml", run=name, engine={"precision": "fp32"})
+    today = configs_of(read_pipeline(Path("p.yaml")))["latte"].engine
+    assert (today.zero_stage, today.ema_decay) == (1, 0.9999)
+    then = program.load(Path("first.yaml"), ["engine.zero_stage=2", "engine.ema_decay=null"])[1]
+    begin(then, "0.9.0", request=vars(program.resume(Path("first.yaml"), {}).request))
+    assert program.resume(Path("first.yaml"), {}).config == then
+    begun = read_pipeline(Path("p.yaml"))
+    assert [command.load().engine for command in begun.commands] == [then.engine] * 2
+    assert "with second.engine.zero_stage=2, with second.engine.ema_decay=null;" in begun.notes[-1]
+
+
+def stamp(run, release="0.9.0", **provenance):
+    write_json(run / "provenance.json", {"pvvae_version": release, **provenance})
+    write_text(run / "config.yaml", "seed: 1")
+    write_text(run / "metrics.jsonl", '{"step": 1, "kind": "train"}\n')
+
+
+def study_of_lattes(rows, **sets):
+    return file(
+        "own.yaml",
+        title="Lattes",
+        stages={"latte": {"config": latte("latte.yaml"), "set": sets}},
+        factors={"row": {"first": {}} | {label: {"latte": row} for label, row in rows.items()}},
+        measures={"loss": {"stage": "latte", "of": "held_out", "value": "loss", "label": "loss"}},
+    )
+
+
+def test_a_study_keeps_the_hashes_and_values_of_blocks_that_were_set_in_part():
+    name = study_of_lattes({"slow": {"optimizer": {"lr": 1e-5}}}, optimizer={"warmup": 7})
+
+    def slow():
+        asked = study(name, "", [1])
+        task = asked.whole.cells[1].runs["latte"]
+        optimizer = asked.command(task).load().optimizer
+        return task.folder.name, optimizer.warmup, optimizer.schedule
+
+    assert slow()[1:] == (7, "constant")
+    stamp(Path("study/runs/latte/seed1-35526531"))
+    assert slow() == ("slow-seed1-7bc2b07a", 1000, "cosine")  # as 0.9.0 named and ran it
+
+
+def test_runs_that_join_those_of_an_earlier_release_get_their_kind_of_average():
+    name = study_of_lattes({"long": {"steps": 9}})
+
+    def from_start(words=""):
+        asked = study(name, words, [1, 2])
+        tasks = asked.whole.tasks.values()
+        return [asked.command(task).sets.get("engine.ema_from_start") for task in tasks]
+
+    hashes = study(name, "", [1, 2]).whole.tasks
+    first, second, *_ = (task.folder for task in hashes.values())
+    assert from_start() == [None] * 4
+    stamp(first)
+    assert from_start() == [None, True, True, True]
+    assert study(name, "", [1, 2]).whole.tasks.keys() == hashes.keys()
+    stamp(second, "0.10.0", clean_average=True)
+    assert "cannot be compared" in study(name, "", [1, 2]).problems[0]
+
+
+def test_a_pipeline_keeps_its_kind_of_average_in_a_denoiser_that_has_not_started():
+    assert not configs_of(paper())["latte"].engine.ema_from_start
+    begin(configs_of(paper())["image_pretrain"], "0.9.0")
+    assert configs_of(paper())["latte"].engine.ema_from_start
+
+
+def test_a_pipeline_keeps_the_value_that_replaced_an_edit_of_a_shipped_file(checkout):
+    begin(configs_of(paper("size=base"))["image_pretrain"], "0.9.0")
+    then = configs_of(paper("size=base"))
+    edit("configs/shared/predictive.yaml", "optimizer", lr=7e-4)
+    assert configs_of(paper("size=base")) == then
+    assert configs_of(paper("size=base", "folder=new"))["predictive"].optimizer.lr == 7e-4
+
+
+def test_a_copied_study_keeps_the_rows_that_it_began_with():
+    name = file("mine.yaml", **read_config_file(find_config("configs/studies/backbones.yaml")))
+    words = "videos=clips size=tiny networks=[vit,vit_plus] equal=steps sweep=false"
+    then = study(name, f"{words} compare_files=false", [1])
+    assert len(then.study.arms) == 4
+    stamp(then.whole.cells[-1].runs["vae"].folder)
+    assert study(name, words, [1]).whole.tasks.keys() == then.whole.tasks.keys()
+
+
+def test_a_study_keeps_the_value_with_which_one_of_our_sizes_replaced_the_users():
+    sizes = {"tiny": {"vae": {"optimizer.lr": 0.003}}}
+    name = file("own.yaml", extends="configs/studies/backbones.yaml", sizes=sizes)
+    words = "videos=clips size=tiny optimizer=muon networks=[vit,vit_plus] equal=steps sweep=false"
+
+    def vae(words):
+        return study(name, words, [1]).whole.cells[0].runs["vae"]
+
+    assert vae(words).plain["optimizer"]["lr"] == 0.003
+    stamp((then := vae(f"{words} vae.optimizer.lr=auto")).folder)
+    assert vae(words).address == then.address

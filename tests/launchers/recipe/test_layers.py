@@ -3,6 +3,7 @@
 import json
 import os
 import random
+import shutil
 from collections import namedtuple
 from pathlib import Path
 
@@ -11,7 +12,7 @@ import yaml
 
 from launchers import cli
 from launchers.pipelines.pipeline import read_pipeline
-from pvvae.config import apply_values, read_yaml
+from pvvae.config import apply_values, differences, read_yaml
 from pvvae.config.codec import SHIPPED_CONFIGS
 from pvvae.config.layers import found_at
 from pvvae.config.overrides import write_override
@@ -19,7 +20,7 @@ from pvvae.errors import ConfigError
 from pvvae.files import write_json, write_text
 from stages import program
 from tests.launchers.recipe.conftest import configs_of, paper, write_videos
-from tests.launchers.recipe.own_files import PREDICTION, file, study
+from tests.launchers.recipe.own_files import PREDICTION, begin, edit, file, latte, study
 
 SEEDS = int(os.environ.get("PVVAE_TEST_SEEDS", 2))
 IN_STUDY = {"predictive": "vae", "extract_latents": "latents", "latte": "latte"}
@@ -219,3 +220,97 @@ def test_every_shown_value_has_its_origin(words, lines, capsys):
     assert "weight_rec: 10.0  # config: configs/shared/predictive.yaml" in text
     assert [line for line in lines if line not in text] == []
     assert all("# " in line or line.endswith(":") for line in text.splitlines())
+
+
+@pytest.mark.parametrize(
+    ("stage", "word"),
+    [
+        *(("latte", word) for word in ("optimizer.lr=0.0002", "engine.compile=true")),
+        ("latte", "early.sampler.temperature=0.5"),
+        ("decoder_finetune", "objective.weight_diff=2"),
+        ("image_pretrain", "objective.weight_kl=0.5"),
+        ("predictive", "discriminator_engine.precision=fp32"),
+    ],
+)
+def test_a_key_changes_only_itself(stage, word):
+    shipped = read_yaml(SHIPPED_CONFIGS / f"vit/{stage}.yaml")
+    block = word.partition(".")[0]
+    path = Path(file("own.yaml", **{key: v for key, v in shipped.items() if key != block}))
+    before, after = (program.resolved(program.load(path, words)[1]) for words in ([], [word]))
+    assert [line.partition(":")[0] for line in differences(before, after)] == [word.split("=")[0]]
+
+
+def test_another_optimizer_keeps_the_stages_schedule_but_has_its_own_rate():
+    config = program.load(Path(latte("own.yaml")), ["optimizer.name=muon"])[1]
+    assert (config.optimizer.schedule, config.optimizer.warmup) == ("constant", 0)
+    assert config.optimizer.lr > 1e-4
+
+
+def test_an_edited_value_of_a_shipped_file_wins_and_the_others_are_still_scaled(checkout):
+    def predictive(*words):
+        return program.resolved(configs_of(paper("size=base", *words))["predictive"])
+
+    before = predictive()
+    edit("configs/shared/predictive.yaml", "optimizer", lr=7e-4)
+    assert differences(before, predictive()) == ["optimizer.lr: 0.0001 != 0.0007"]
+    edit("configs/vit/backbone.yaml", "backbone", encoder_blocks=3)
+    assert predictive("backbone=vit")["backbone"]["encoder_blocks"] == 3
+    edit("configs/sizes/tiny.yaml", "set", "predictive", steps=777)
+    assert values_in(study(PREDICTION, "size=tiny", "seeds=[0]"), "vae", "steps") == {777}
+    edit(PREDICTION, "stages", "vae", "set", steps=555)
+    assert values_in(study(PREDICTION, "size=tiny", "seeds=[0]"), "vae", "steps") == {555}
+
+
+def test_a_run_is_refused_when_its_shipped_file_has_been_edited(checkout):
+    path = Path("configs/tiny/vit/predictive.yaml")
+    stage = program.resume(path, {})
+    begin(stage.config, "0.10.0", request=vars(stage.request))
+    edit("configs/tiny/shared/predictive.yaml", "objective", weight_kl=0.5)
+    with pytest.raises(ConfigError, match=r"another config: objective\.weight_kl"):
+        program.resume(path, {}).already_finished()
+    begin(stage.config, "0.9.0", request=vars(stage.request))
+    assert program.resume(path, {}).config == stage.config
+
+
+def test_a_copy_of_a_shipped_study_differs_from_it_only_in_its_edits():
+    shipped = "configs/studies/backbones.yaml"
+    edit(shutil.copy(SHIPPED_CONFIGS.parent / shipped, "mine.yaml"), seeds=[0, 1])
+    words = "videos=clips", "size=tiny", "networks=[vit, vit_plus]", "equal=steps", "sweep=false"
+    mine, ours = study("mine.yaml", *words), study(shipped, *words, "seeds=[0, 1]")
+    assert (len(mine.study.arms), len(mine.whole.tasks)) == (2, 12)
+    assert mine.study == ours.study and mine.study.title == "Networks at equal steps"
+
+
+def test_a_copy_of_all_configs_gives_the_same_runs():
+    commands = [(PREDICTION, "size=tiny"), ("configs/studies/table4.yaml", "videos=toy:balls")]
+
+    def hashes(folder):
+        found = (study(str(folder / name), word, "seeds=[0]") for name, word in commands)
+        return [list(asked.whole.tasks) for asked in found]
+
+    ours = hashes(SHIPPED_CONFIGS.parent)
+    shutil.copytree(SHIPPED_CONFIGS, "configs")
+    assert hashes(Path.cwd()) == ours
+
+
+@pytest.mark.parametrize(
+    ("words", "minutes"),
+    [
+        ("", 30),
+        ("loop.checkpoint_every=1000", None),
+        ("loop.checkpoint_every=1000 loop.min_checkpoint_minutes=10", 10),
+    ],
+)
+def test_the_users_interval_of_checkpoints_is_exact_even_if_it_is_the_default(words, minutes):
+    assert configs_of(paper(*words.split()))["predictive"].loop.least_minutes == minutes
+
+
+def test_a_rows_key_wins_however_the_stage_and_its_size_spell_it():
+    stages = {"latte": {"set": {"loop": {"evaluate_every": 300}}}}
+    sizes = {"tiny": {"latte": {"early": {"batch": 5}}}}
+    row = {"latents": {"Mine": {"latte": {"loop.evaluate_every": 700}}}}
+    own = file("own.yaml", extends=PREDICTION, seeds=[0], stages=stages, sizes=sizes, factors=row)
+    asked = study(own, "size=tiny")
+    assert values_in(asked, "latte", "loop.evaluate_every") == {300, 700}
+    assert values_in(asked, "latte", "early.batch") == {5}
+    assert values_in(asked, "latte", "early.known") == {2}  # which the stage's own block has

@@ -13,6 +13,7 @@ from wandb.proto.wandb_internal_pb2 import Record
 from pvvae.data.video.video import write_video
 from pvvae.errors import ConfigError
 from pvvae.run import tracking
+from pvvae.run.resume import Request, recording
 from pvvae.run.tracking import Tracker, TrackingConfig
 from tests.pvvae.run.wandb_server import WandbServer
 from tests.support.processes import run_python
@@ -246,4 +247,6 @@ def test_wandbs_variables_count_unless_a_key_is_set_or_the_run_has_begun(tmp_pat
     monkeypatch.setenv("WANDB_NAME", "wide")
     assert logged_as(tmp_path / "new") == ("video-lab", "wide")
     assert logged_as(tmp_path / "keys", project="mine", name="narrow") == ("mine", "narrow")
+    with recording(Request(shipped=(), stated=("tracking.project",))):
+        assert logged_as(tmp_path / "typed", project="pvvae") == ("pvvae", "wide")
     assert logged_as(tmp_path / "begun") == ("pvvae", "begun")
