@@ -120,8 +120,10 @@ class StatedSets:
             row = self.study.factors[factor][label].get(stage, {})
             sets = {key: value for key, value in row.items() if key not in applied}
             before, now = now, now.then(Change("factor", f"{factor} is {label}", sets))
-            if not HAS_BLOCK_DEFAULTS.get():
-                now = replace(now, sets={**before.sets, **sets})
+            # Where it changes no value, a key stays in its place, as do the stages that it names.
+            in_place = replace(now, sets={**before.sets, **sets})
+            if not (sets and HAS_BLOCK_DEFAULTS.get()) or in_place.plain == now.plain:
+                now = in_place
         return now
 
     def _own_rate(self, arm: Arm, stage: str, sets: Sets) -> tuple[Change, str]:
