@@ -5,13 +5,14 @@ counts is what is in the run folder: a launcher that a signal ends may well say 
 """
 
 import argparse
+import math
 import os
 import signal
 import sys
 import threading
 import time
 from collections.abc import Mapping, Sequence
-from contextlib import nullcontext
+from contextlib import nullcontext, suppress
 from pathlib import Path
 from types import FrameType
 from typing import Any
@@ -53,8 +54,9 @@ from pvvae.config.overrides import write_override
 from pvvae.errors import ConfigError
 from pvvae.files import write_text
 from pvvae.run.folder import checkpoint_folders, is_finished
-from pvvae.run.processes import STOP_FILE_VARIABLE, STOPPED
+from pvvae.run.processes import STOP_FILE_VARIABLE, STOPPED, lock_folder
 from pvvae.run.resume import check_same_config, is_done
+from pvvae.study.spec.variations import Sweep
 
 RETRIES = 1
 """How often an attempt that saved nothing new is repeated. Ours: the same as in a study."""
@@ -108,9 +110,30 @@ def _measure(arguments: argparse.Namespace) -> int:
 def _array_task(task: ArrayTask) -> int:
     """Run a study's task: a stage like any other job, and a command directly on this node."""
     if task.done:
-        return _say(f"{task.run}: finished already", 0)
-    task.check_needs()
-    return task.give() if task.config is None else _job(task.write_config(), [], task)
+        status = _say(f"{task.run}: finished already", 0)
+    else:
+        task.check_needs()
+        _extend(task, task.sweep, patience=math.inf)
+        status = task.give() if task.config is None else _job(task.write_config(), [], task)
+    _extend(task, task.part_of, patience=0)
+    return status
+
+
+def _extend(task: ArrayTask, sweep: Sweep | None, *, patience: float) -> None:
+    """Make the further runs of a sweep in this job, unless another one does.
+
+    The job that ends a grid makes them, while those that need the rate still wait in the queue. If
+    it was cancelled, the first of those makes them, and the others wait ``patience`` seconds.
+    """
+    if sweep is None or task.further(sweep) is None:
+        return
+    file, tried = Path(sweep.file), set[str]()
+    # A run's mistake is in the journal, and the choice of a rate says which run is missing.
+    with suppress(ConfigError), lock_folder(file.with_name(f".{file.stem}"), patience=patience):
+        while (further := task.further(sweep)) and further.address not in tried:
+            tried.add(further.address)
+            _say(f"{further.run}: is added, because the best rate may lie beyond the others", 0)
+            _job(further.write_config(), [], further)
 
 
 def _job(path: Path, overrides: Sequence[str], task: ArrayTask | None = None) -> int:

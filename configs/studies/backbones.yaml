@@ -22,7 +22,7 @@ stages:
     config: configs/cnn/predictive.yaml
     set: {init: $images, engine.activation_checkpointing: none}   # recomputing would count as the CNN's FLOPs
     flops: baseline
-    sweep: {<<: *sweep, prediction: true, share: 0.5}   # learning to predict costs PSNR at first, so a short sweep by PSNR would choose not to learn
+    sweep: {<<: *sweep, prediction: true, quick_share: 0.5}   # learning to predict costs PSNR at first, so a short sweep by PSNR would choose not to learn
   rebuilt:
     config: configs/cnn/evaluate_reconstruction.yaml
     set: {vae: $vae, predictor: null, controls: true, real_features: runs/studies/features}

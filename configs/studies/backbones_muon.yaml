@@ -24,7 +24,7 @@ stages:
       held_out.clips: 128
       engine.activation_checkpointing: none   # recomputing would count as FLOPs
     flops: baseline
-    sweep: {share: 0.5}
+    sweep: {quick_share: 0.5}
 sizes:                           # as in optimizers.yaml
   tiny:
     clips: {num_held_out: 256, height: 32, width: 32}

@@ -18,7 +18,7 @@ stages:
   vae:
     config: configs/vit/predictive.yaml
     set: {init: null, data.held_out: $clips/held_out, data.camera_motion: "{camera_motion}", held_out.clips: 128}
-    sweep: {share: 0.5}
+    sweep: {quick_share: 0.5}
   latents:
     config: configs/vit/extract_latents.yaml
     set: {vae: $vae, held_out: null, crops: 2, known: 2, camera_motion: "{camera_motion}"}

@@ -7,7 +7,7 @@ import subprocess
 import time
 from collections.abc import Mapping
 from contextlib import suppress
-from dataclasses import asdict, dataclass
+from dataclasses import asdict, dataclass, replace
 from pathlib import Path
 from typing import Any
 
@@ -22,11 +22,12 @@ from pvvae.config import apply_values, decode
 from pvvae.distributed import visible_cores
 from pvvae.errors import ConfigError
 from pvvae.files import names_in, write_text
-from pvvae.run.folder import is_finished
+from pvvae.run.data_seen import value_at
+from pvvae.run.folder import is_finished, read_config
 from pvvae.run.processes import STOP_FILE_VARIABLE, STOPPED
 from pvvae.study.outcomes import is_complete, mark_complete
 from pvvae.study.runs.journal import Attempt, Journal
-from pvvae.study.runs.rate_choice import DIVERGED, choose
+from pvvae.study.runs.rate_choice import DIVERGED, choose, further_run
 from pvvae.study.spec.entries import referred
 from pvvae.study.spec.expansion import Task
 from pvvae.study.spec.variations import RATE, Sweep
@@ -163,11 +164,19 @@ class ArrayTask:
     retries: int
     sweep: Sweep | None = None
     """The sweep that chooses the learning rate of ``config`` when the task starts."""
+    part_of: Sweep | None = None
+    """The sweep that it belongs to, if that may need further runs."""
 
     @property
     def line(self) -> str:
         """This task as a line of a file of tasks."""
-        return json.dumps(asdict(self))
+        plain = asdict(self)
+        # Queued jobs are recognised by their lines, so these keys are left out at their defaults.
+        if self.part_of is None:
+            del plain["part_of"]
+        if self.sweep and not self.sweep.extends:
+            del plain["sweep"]["extends"]
+        return json.dumps(plain)
 
     @property
     def done(self) -> bool:
@@ -197,6 +206,17 @@ class ArrayTask:
                     f"{self.run}: not started, because it builds on {folder}, which is not "
                     "complete; look there for the reason, then run the study again"
                 )
+
+    def further(self, sweep: Sweep) -> ArrayTask | None:
+        """The further run that a sweep needs now, as a task that writes to the log of this one."""
+        if (run := further_run(sweep, Journal(Path(self.study)))) is None:
+            return None
+        config = read_config(Path(sweep.folders[0]))
+        sets: dict[str, Any] = {"run": str(run.folder), RATE: run.rate}
+        if name := value_at(config, "tracking.name"):
+            sets["tracking.name"] = name.replace(f"rate {sweep.rates[0]:g}", f"rate {run.rate:g}")
+        config = apply_values(config, sets)
+        return replace(self, address=run.address, run=str(run.folder), config=config, sweep=None)
 
     def write_config(self) -> Path:
         """Write the YAML file to run, and return its path.
@@ -266,6 +286,7 @@ def array_task(asked: StudyRequest, task: Task) -> ArrayTask:
         words=asked.command(task).words if command else (),
         retries=asked.study.retries,
         sweep=task.sweep,
+        part_of=asked.expansion.extending.get(task.address),
     )
 
 
@@ -280,8 +301,8 @@ def read_array_task(path: Path) -> ArrayTask:
     if not 0 <= number < len(lines):
         raise ConfigError(f"{path}: has no line for task {number} of an array")
     plain = json.loads(lines[number])
-    sweep = plain.get("sweep") and decode(Sweep, plain["sweep"])
-    return ArrayTask(**{**plain, "words": tuple(plain["words"]), "sweep": sweep})
+    sweeps = {key: decode(Sweep, plain[key]) for key in ("sweep", "part_of") if plain.get(key)}
+    return ArrayTask(**{**plain, "words": tuple(plain["words"]), **sweeps})
 
 
 def _config(task: Task, asked: StudyRequest) -> Mapping[str, Any]:

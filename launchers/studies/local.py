@@ -5,20 +5,23 @@ import os
 import shutil
 import sys
 import time
+from dataclasses import replace
 
 from launchers.jobs.runner import Runner
 from launchers.studies.attempt import ENDED, MISTAKE, Ended, attempt, machine
 from launchers.studies.jobs import StudyGraph
 from launchers.studies.request import StudyRequest
 from launchers.studies.show import TrainingFlops, estimate
+from pvvae.config import apply_values
 from pvvae.errors import ConfigError
 from pvvae.files import NOTHING
 from pvvae.run.processes import lock_folder
 from pvvae.run.signals import saving_at_signals
 from pvvae.study.runs.gathering import settle
 from pvvae.study.runs.journal import Attempt
-from pvvae.study.runs.rate_choice import DIVERGED, choose, stored_choice
+from pvvae.study.runs.rate_choice import DIVERGED, choose, further_run, stored_choice
 from pvvae.study.spec.expansion import Task, Trial
+from pvvae.study.spec.variations import RATE, Sweep
 
 
 def run_study(asked: StudyRequest, *, at_once: int, processes: int) -> int:
@@ -44,6 +47,7 @@ class _Runner(Runner[Ended]):
 
     def __init__(self, asked: StudyRequest, *, at_once: int, processes: int) -> None:
         jobs = StudyGraph.of(asked).jobs[: len(asked.expansion.tasks)]  # without the report
+        self._jobs = jobs
         super().__init__(jobs, at_once=at_once, processes=processes)
         self._asked, self._machine = asked, machine()
         self._flops = TrainingFlops(asked.folder, count_optimizer=asked.study.count_optimizer)
@@ -56,6 +60,7 @@ class _Runner(Runner[Ended]):
 
     def run(self) -> int:
         self._settle_cells()
+        self._extend_sweeps()
         with saving_at_signals() as self._request:
             return self._request.status(super().run() or int(self._has_failed))
 
@@ -87,9 +92,31 @@ class _Runner(Runner[Ended]):
             choice = choose(task.sweep, self._asked.journal)
         except ConfigError as error:
             return str(error)
-        edge = f", the {choice.edge} of its sweep; a wider one may find a better one"
-        _say(f"{task.name}: takes the learning rate {choice.rate:g}{edge if choice.edge else ''}")
+        _say(f"{task.name}: takes the learning rate {choice.rate:g}")
         return ""
+
+    def _extend_sweeps(self) -> None:
+        """Add the further run that each sweep needs, and let the runs that take its rate wait."""
+        waiting: dict[Sweep, list[int]] = {}
+        for number in self.order.left:
+            if (sweep := self._tasks[number].sweep) and self._tasks[number].before:
+                waiting.setdefault(sweep, []).append(number)
+        for sweep, numbers in waiting.items():
+            run = further_run(sweep, self._asked.journal)
+            if run is None or run.address in self._swept:
+                continue
+            like, new = self._tasks[numbers[0]].before[-1], len(self._tasks)
+            rate = {RATE: run.rate}
+            task = replace(like, address=run.address, folder=run.folder, sets={**like.sets, **rate})
+            task = replace(task, plain=apply_values(like.plain, rate))
+            _say(f"{task.name}: is added, because its sweep's best rate may lie beyond the others")
+            self._jobs.append(replace(self._jobs[self._tasks.index(like)], folder=run.folder))
+            self._tasks.append(task)
+            self._swept.add(run.address)
+            self.order.left.insert(0, new)
+            for number in numbers:
+                job = self._jobs[number]
+                self._jobs[number] = replace(job, after=(*job.after, new))
 
     def end(self, number: int, ended: Ended) -> int:
         task = ended.task
@@ -115,7 +142,10 @@ class _Runner(Runner[Ended]):
         tries = self._tries[task.address] = self._tries.get(task.address, 0) + 1
         again = tries <= self._asked.study.retries and ended.status != MISTAKE
         is_result = task.address in self._swept and ended.failed.startswith(DIVERGED)
-        self.order.end(number, failed=bool(ended.failed) and not is_result, again=again)
+        # The runs that wait for a further one begin all the same, and record why they have no rate.
+        is_over = is_result or not (again or task.address in self._asked.expansion.tasks)
+        self.order.end(number, failed=bool(ended.failed) and not is_over, again=again)
+        self._extend_sweeps()
         if ended.failed and not is_result:
             _say(f"{task.name}: failed{', tried again' if again else ''}: {ended.failed}")
         if is_result:

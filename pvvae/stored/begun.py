@@ -74,11 +74,12 @@ def had_shared_clip_keys(run: Path) -> bool:
 
 def study_words(words: Sequence[str], release: Release, *, has_variables: bool) -> list[str]:
     """The command line that gives a study the design which ``words`` gave it in that release."""
+    later = [*RULES, "quick_sweeps=true"]
     if release >= (0, 9):
-        return [*RULES, *words]
+        return [*later, *words]
     heeded = [word for word in words if release >= (0, 8) or not word.startswith(SECTIONS)]
     unadapted = [] if has_variables else ["with_variables=null"]
-    return ["exact_scores=false", "hash_plugins=false", *RULES, *unadapted, *heeded]
+    return ["exact_scores=false", "hash_plugins=false", *later, *unadapted, *heeded]
 
 
 def former_values(overrulings: Iterable[Change], release: Release) -> list[str]:

@@ -42,7 +42,7 @@ GRID = ("widths=[1/4, 1/2]", "videos=[1/8, 1/3]", "lengths=[1/2, 1]")
 
 
 def sweeps(*stages):
-    return [f"stages.{stage}.sweep.times=[0.5, 2]" for stage in stages]
+    return ["quick_sweeps=true", *(f"stages.{stage}.sweep.times=[0.5, 2]" for stage in stages)]
 
 
 STUDIES = {

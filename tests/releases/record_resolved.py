@@ -43,12 +43,12 @@ def commands():
             yield from (f"{kind} {name} {words}".strip() for words in ["", *more])
 
 
-def resolved(command):
+def resolved(command, *for_studies):
     kind, name, *words = command.split()
     if kind in ("study", "hashes"):
         # Counting FLOPs would take an hour, and depends only on the configs that are compared.
         with mock.patch.object(CellSets, "_flops", return_value=1e9):
-            asked = read(config_named(name), words, seeds=[1], only=None)
+            asked = read(config_named(name), [*words, *for_studies], seeds=[1], only=None)
         study = asked.study
         found = [[str(task.folder), address] for address, task in asked.whole.tasks.items()]
         found += [study.seeds, list(study.measures), repr(study.claims), study.slurm]

@@ -20,4 +20,4 @@ ALWAYS = ("pipeline configs/vit/pipeline.yaml", "study configs/studies/predictio
 )
 def test_it_resolves_as_it_did(command, tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
-    assert resolved(command) == RECORDED[command]
+    assert resolved(command, "quick_sweeps=true") == RECORDED[command]

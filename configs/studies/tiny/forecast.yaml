@@ -1,7 +1,7 @@
 # A scaling law of the Transformer under Muon, tested on a run with ten times the FLOPs and three times the videos. About 15 core-hours.
 # Run: pvvae study configs/studies/tiny/forecast.yaml videos=DIR
 # It needs 243 training videos. Commit its forecast, then repeat the command with withheld=true.
-# Our own test was inconclusive, because the short sweeps chose too high learning rates. stages.vae.sweep.share=1 sweeps at full length.
+# Our own test was inconclusive, because it had quick_sweeps=true, which chose too high learning rates.
 extends: ../scaling_law.yaml
 title: "Does a law forecast a run of ten times the FLOPs?"
 folder: runs/studies/tiny/forecast

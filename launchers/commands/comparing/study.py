@@ -258,7 +258,6 @@ def _study(arguments: argparse.Namespace) -> int:
     from launchers.studies.request import read, taken
     from pvvae.config.overrides import write_override
     from pvvae.study.answerable import unseen_data
-    from pvvae.study.answers.learning_rates import short_sweep_warnings
 
     overrides = list(arguments.overrides)
     if arguments.at_once is not None:
@@ -280,7 +279,7 @@ def _study(arguments: argparse.Namespace) -> int:
         flaws = [f"this study cannot tell: {flaw}"] if flaw else []
         if asked.problems and not arguments.dry_run:
             raise ConfigError("; ".join(asked.problems))
-        warnings = [*flaws, *asked.problems, *asked.notes, *short_sweep_warnings(asked.study)]
+        warnings = [*flaws, *asked.problems, *asked.notes]
         warnings += [
             *_shortcomings(asked, pilot=arguments.pilot),
             *unseen_data(asked.study, asked.whole.cells, asked.videos),

@@ -62,21 +62,6 @@ def law_edge_warnings(study: LawStudy, cells: Sequence[Condition]) -> list[str]:
     ]
 
 
-def short_sweep_warnings(study: Study) -> list[str]:
-    """A warning if the laws of a study take their learning rates from shortened runs."""
-    sweep = study.stages[TRUNK].sweep if isinstance(study, LawStudy) else None
-    if sweep is None or sweep.share >= 1:
-        return []
-    stages = dict.fromkeys(law.stage for law in study.laws.values())
-    keys = " ".join(f"stages.{stage}.sweep.share=1" for stage in stages)
-    return [
-        f"each width's learning rate is chosen by runs that have only {sweep.share:.0%} of its "
-        "steps. Short runs can favour a learning rate that is far too high, above all with Muon, "
-        f"and that distorts the law. To sweep at full length, for {1 / sweep.share:.2g} times the "
-        f"sweeps' cost, add {keys} before the study starts."
-    ]
-
-
 def own_rate_twin(study: Study, arm: Arm) -> Arm | None:
     """For a cell that borrows its learning rates, find the same cell with rates of its own."""
     sets = [study.sets(arm, stage) for stage in study.stages]

@@ -21,7 +21,7 @@ from pvvae.run.data_seen import value_at
 from pvvae.run.fingerprints import digest_of
 from pvvae.study.analysis import SUMMARY_LINES
 from pvvae.study.answers.doubts import CANNOT_TELL
-from pvvae.study.answers.learning_rates import law_edge_warnings, short_sweep_warnings
+from pvvae.study.answers.learning_rates import law_edge_warnings
 from pvvae.study.cells import cells_of, standing
 from pvvae.study.outcomes import Outcome, arm_name, plain_name
 from pvvae.study.pages.document import Document, Part, setting_of, write_document
@@ -454,10 +454,7 @@ def write_law_page(
         standing=standing(cells),
         setting=setting_of(study),
         is_whole=all(len(law.runs) >= law.planned for law in laws),
-        warnings=[
-            *short_sweep_warnings(study),
-            *law_edge_warnings(study, cells),
-        ],
+        warnings=law_edge_warnings(study, cells),
         note=study.note,
         parts=[
             *parts,

@@ -89,14 +89,17 @@ def budget_of(value: Any) -> float | str | None:
 
 @dataclass(frozen=True, kw_only=True)
 class SweepEntry:
-    """Short runs that choose a stage's ``optimizer.lr``, once for all seeds."""
+    """The runs that choose a stage's ``optimizer.lr``, once for all seeds."""
 
     times: tuple[Positive, ...] = (0.25, 0.5, 1.0, 2.0, 4.0)
     """Learning rates to try, as multiples of the row's configured learning rate."""
     rates: tuple[Rate, ...] = ()
     """Absolute learning rates to try, instead of ``times``."""
-    share: Rate = 0.2
-    """Length of each sweep run, as a fraction of the stage's steps."""
+    share: Rate | None = None
+    """Length of each sweep run, as a fraction of the stage's steps; null is all of them. Shorter
+    runs can favour a rate that is far too high."""
+    quick_share: Rate = 0.2
+    """The default of ``share`` under ``quick_sweeps``."""
     by: tuple[str, ...] | None = None
     """Factors for which each value gets its own sweep, with the other factors at their baseline;
     null means all factors."""

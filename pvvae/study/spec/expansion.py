@@ -10,7 +10,7 @@ import functools
 import hashlib
 import json
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any
 
@@ -121,6 +121,12 @@ class Expansion:
         """All runs by address: the first cell's first, so that cells are finished one by one."""
         tasks = (*self.others, *(task for cell in self.cells for task in cell.tasks))
         return {task.address: task for task in tasks}
+
+    @functools.cached_property
+    def extending(self) -> dict[str, Sweep]:
+        """The sweeps that may need further runs, by the address of each run of their grids."""
+        sweeps = (task.sweep for task in self.tasks.values() if task.sweep and task.sweep.extends)
+        return {address: sweep for sweep in sweeps for address in sweep.addresses}
 
 
 def expand(
@@ -234,7 +240,7 @@ class _Expander:
         runs[stage + variations.SPLIT] = made(variations.SPLIT, {"clips": clips})
         if encoding is not None:
             runs[stage + variations.LATENTS] = made(variations.LATENTS, encoding)
-        changes = variations.shortened(entry, plain) | on_split
+        changes = variations.shortened(entry, plain, quick=self._study.quick_sweeps) | on_split
         rest = {k: v for k, v in sets.items() if k not in changes and k != variations.RATE}
         rates = variations.grid(entry, plain)
         own = [label for f, label in arm.items() if self._study.factors[f][label].get(stage)]
@@ -246,21 +252,21 @@ class _Expander:
             )
             for rate in rates
         ]
-        addresses = tuple(task.address for task in tried)
-        scored = variations.identity(addresses, prediction=entry.prediction)
-        name = f"{stage}-{_digest(scored)[:DIGITS]}.json"
+        sweep = Sweep(
+            file="",
+            steps=changes["steps"],
+            rates=tuple(rates),
+            addresses=tuple(task.address for task in tried),
+            folders=tuple(str(task.folder) for task in tried),
+            prediction=entry.prediction,
+            extends=not self._study.quick_sweeps,
+        )
+        name = f"{stage}-{_digest(sweep.identity)[:DIGITS]}.json"
         files = [
             folder / SWEEPS / name for folder in (Path(self._study.folder), *self._study.shared)
         ]
         stored = next(filter(Path.is_file, files), None)
-        sweep = Sweep(
-            file=str(stored or files[0]),
-            steps=changes["steps"],
-            rates=tuple(rates),
-            addresses=addresses,
-            folders=tuple(str(task.folder) for task in tried),
-            prediction=entry.prediction,
-        )
+        sweep = replace(sweep, file=str(stored or files[0]))
         earlier = Trial(arm=arm, seed=variations.SEED, runs=runs).tasks
         self._sweeps[key] = sweep, () if stored else (*earlier, *tried)
         return self._sweeps[key]
@@ -302,8 +308,7 @@ class _Expander:
         plain, text = self._resolved(stage, arm, own, sets)
         drawn = seed if self._study.stages[stage].seeded else None
         needs = {name: task.address for name, task in needed.items()}
-        swept = sweep[0] and variations.identity(sweep[0].addresses, prediction=sweep[0].prediction)
-        content = [stage, text, drawn, needs, *(swept or ())]
+        content = [stage, text, drawn, needs, *(sweep[0].identity if sweep[0] else ())]
         address = _digest([*content, *self._code(stage, sets, _digest(content))])
         if address not in self._tasks:
             labels = {f for a in needs.values() for f in self._labels[a]} | own.keys()

@@ -145,6 +145,9 @@ class DeclaredStudy:
     hash_plugins: bool = True
     """Whether a run's hash covers the code of its plugins from the start. Otherwise, it does so
     once that code has been edited."""
+    quick_sweeps: bool = False
+    """Whether sweeps are short, and take their best rate even at the edge of their grid, as suits a
+    rehearsal."""
     exact_scores: bool = True
     """Whether the path error takes the place of a shipped study's gFVD on ``videos=toy:balls``."""
 

@@ -1,7 +1,7 @@
 """A stage at other lengths, widths and learning rates.
 
 For a stage NAME with ``sweep``, NAME_split sets a tenth of its training videos aside, and
-NAME_sweep trains briefly on the others at each rate. A denoiser's cached latents are encoded again
+NAME_sweep trains on the others at each rate. A denoiser's cached latents are encoded again
 from that split, in NAME_latents. So no sweep sees the held-out clips that a study reports.
 """
 
@@ -127,11 +127,13 @@ class Sweep:
     folders: tuple[str, ...]
     prediction: bool = False
     """Whether predicted frames count in the score."""
+    extends: bool = False
+    """Whether further rates are tried until the best one is inside the grid."""
 
-
-def identity(addresses: tuple[str, ...], *, prediction: bool) -> tuple[str, ...]:
-    """All that a sweep's choice depends on: its runs, and how they are scored."""
-    return (*addresses, "prediction") if prediction else addresses
+    @property
+    def identity(self) -> tuple[str, ...]:
+        """All that its choice depends on: its runs, how they are scored, and whether it goes on."""
+        return (*self.addresses, *["prediction"] * self.prediction, *["extends"] * self.extends)
 
 
 def with_sweep_stages[S: DeclaredStudy](study: S) -> S:
@@ -179,9 +181,10 @@ def grid(entry: SweepEntry, plain: Mapping[str, Any]) -> list[float]:
     return sorted({float(f"{rate:.6g}") for rate in entry.rates or [own * t for t in entry.times]})
 
 
-def shortened(entry: SweepEntry, plain: Mapping[str, Any]) -> Sets:
+def shortened(entry: SweepEntry, plain: Mapping[str, Any], *, quick: bool) -> Sets:
     """The overrides of a sweep's runs, but for their clips and their rate."""
-    sets = at_length(plain, max(1, round(entry.share * plain["steps"])))
+    share = entry.share or (entry.quick_share if quick else 1)
+    sets = at_length(plain, max(1, round(share * plain["steps"])))
     sets |= {"loop.keep_last": 1, "loop.keep_older": 0}
     sets |= {key: None for key in ("validation", "branch") if plain.get(key)}
     sets |= {"loop.keep_steps": []} if plain["loop"].get("keep_steps") else {}

@@ -6,6 +6,7 @@ import signal
 import sys
 import time
 from collections.abc import Callable, Iterator
+from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
@@ -17,6 +18,7 @@ from launchers.studies.request import StudyRequest
 from pvvae.errors import ConfigError
 from pvvae.files import write_json
 from pvvae.formats import stamp
+from pvvae.run.folder import read_config
 from pvvae.study.outcomes import MARK
 from pvvae.study.runs.gathering import settle
 from pvvae.study.runs.journal import BEGAN, JOURNAL, Journal
@@ -223,3 +225,36 @@ def test_a_mistake_in_a_command_is_not_tried_again(
     assert give(array_task(asked, task)) == 2
     (only,) = attempts(asked)
     assert "(status 2" in only["failed"]
+
+
+SCORED = """
+import json, math, pathlib, sys, yaml
+path = next(word for word in sys.argv if word.endswith(".yaml"))
+config = yaml.safe_load(pathlib.Path(path).read_text())
+run, psnr = pathlib.Path(config["run"]), 30 - abs(math.log10(config["optimizer"]["lr"]) + 4)
+(run / "config.yaml").write_text(yaml.safe_dump(config))
+line = json.dumps({"kind": "held_out", "step": 2, "psnr": psnr})
+(run / "metrics.jsonl").write_text(line + "\\n")
+(run / "finished.json").write_text("{}")
+"""
+
+
+@pytest.mark.parametrize("is_cancelled", [False, True])
+def test_the_job_that_ends_a_grid_extends_it_or_else_the_one_that_needs_the_rate(
+    ask, give, plain, tmp_path, is_cancelled
+):
+    plain["stages"]["vae"]["sweep"] = {"rates": [1e-7, 1e-6]}
+    del plain["stages"]["images"], plain["stages"]["vae"]["set"]
+    asked = ask(seeds=[0], only="baseline")
+    (tmp_path / "scored.py").write_text(SCORED)
+    srun = f'{sys.executable} -I {tmp_path}/scored.py "$@"'
+    split, *tried, long = asked.expansion.tasks.values()
+    split.folder.mkdir(parents=True)
+    (split.folder / MARK).touch()
+    for task in tried:
+        given = array_task(asked, task)
+        assert give(replace(given, part_of=None) if is_cancelled else given, srun) == 0
+    assert len(attempts(asked)) == (2 if is_cancelled else 5)
+    assert give(array_task(asked, long), srun) == 0
+    rates = [read_config(Path(line["run"]))["optimizer"]["lr"] for line in attempts(asked)]
+    assert rates == [1e-7, 1e-6, 1e-5, 1e-4, 1e-3, 1e-4]

@@ -22,7 +22,7 @@ SHORT = [
     "vae.data.buckets=[{frames: 17, height: 32, width: 32, batch: 2}]",
     *("images.steps=20", "vae.steps=24", "optimizer.warmup=2", "vae.objective.gan_start=20"),
     *("loop.log_every=2", "loop.evaluate_every=12", "latte.steps=4", "sampler.steps=2"),
-    *("denoiser.depth=2", "seeds=[0, 1]"),
+    *("denoiser.depth=2", "seeds=[0, 1]", "quick_sweeps=true"),
     *(f"stages.{stage}.sweep={{times: [0.25, 1, 4], share: 0.5}}" for stage in ("images", "vae")),
 ]
 

@@ -22,7 +22,6 @@ from pvvae.errors import ConfigError
 from pvvae.plan.compute import total_flops
 from pvvae.run.folder import read_config, read_metrics
 from pvvae.study.answerable import shortcomings
-from pvvae.study.answers.learning_rates import short_sweep_warnings
 from pvvae.study.design import store_design, stored_design
 from pvvae.study.outcomes import Outcome, RateChoice, read_outcomes
 from pvvae.study.pages.joint_law import write_sizes
@@ -243,17 +242,8 @@ def test_a_rate_at_the_edge_is_named_once_with_a_key_of_the_users_file(study, tm
     assert "of VAE 64, 0.004, is the highest" in warning and warning.endswith("vae.optimizer.lr.")
 
 
-def test_a_short_sweep_is_warned_of_with_keys_that_end_the_warning(study, tmp_path, capsys):
-    keys = "stages.vae.sweep.share=1 stages.latte.sweep.share=1"
-    write_study_page(study, simulated(study), tmp_path)
-    assert "only 20% of its steps" in (tmp_path / "study.md").read_text()
-    assert keys in (tmp_path / "index.html").read_text()
-    words = ["videos=absent", "size=tiny", "--only", "VAE 64, 1/3, 250, seed 0", "--no-check"]
-    assert cli.main(["study", str(FILE), *words, "--dry-run"]) == 0
-    assert keys in capsys.readouterr().out
-    whole = ask(*keys.split())
-    assert short_sweep_warnings(whole.study) == []
-    trunks = (cell.runs["trunk"] for cell in whole.whole.cells)
+def test_each_width_is_swept_at_its_full_length(shipped):
+    trunks = (cell.runs["trunk"] for cell in shipped.whole.cells)
     assert all(trunk.sweep.steps == trunk.plain["steps"] for trunk in trunks)
 
 
@@ -367,7 +357,7 @@ SHORT = [
     *("vae.steps=10", "latte.steps=10", "latte.batch=4", "optimizer.warmup=2", "seeds=[0]"),
     *(f"stages.{stage}.sweep={{times: [0.5, 2]}}" for stage in ("vae", "latte")),
     *(f"laws.{name}.{key}" for name in ("VAE", "Latte") for key in GRID),
-    "laws.Latte.withheld_length=2",
+    *("laws.Latte.withheld_length=2", "quick_sweeps=true"),
 ]
 
 

@@ -62,12 +62,13 @@ def values(folder: Path) -> dict[str, float]:
 def test_a_job_trains_at_the_rate_that_earlier_jobs_found(cluster, ask, plain):
     plain |= {"seeds": [0], "slurm": {"nodes": 1, "time": "0:10:00", "doctor": False}, "claims": []}
     plain["stages"] = {"vae": plain["stages"]["vae"] | {"set": {"optimizer.warmup": 0}}}
-    plain["stages"]["vae"]["sweep"] = {"rates": [1e-4, 1e-2], "share": 1.0}
+    plain["stages"]["vae"]["sweep"] = {"rates": [1e-4, 1e-2]}
     del plain["factors"]["objective"]["baseline"]
     asked = ask()
     to_its_end(cluster, asked)
     (outcome,) = read_outcomes(asked.folder)
-    assert outcome.sweeps["vae"].rate == 1e-2
+    choice = outcome.sweeps["vae"]
+    assert choice.rates == (1e-4, 1e-2, 1.0) and choice.rate == 1e-2
     assert read_config(Path(outcome.runs["vae"]))["optimizer"]["lr"] == 1e-2
 
 

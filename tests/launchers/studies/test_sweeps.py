@@ -1,7 +1,9 @@
 """Each arm gets the best rate of a sweep on training videos, chosen once for all seeds."""
 
 import json
+import math
 import shutil
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
@@ -14,8 +16,9 @@ from pvvae.errors import ConfigError
 from pvvae.files import write_json
 from pvvae.run.folder import read_config
 from pvvae.study.outcomes import read_outcomes
+from pvvae.study.runs import rate_choice
 from pvvae.study.runs.journal import Attempt, Journal
-from pvvae.study.runs.rate_choice import DIVERGED, choose
+from pvvae.study.runs.rate_choice import DIVERGED, choose, further_run
 from pvvae.training import recovery
 from pvvae.training.monitoring import alerts
 from tests.launchers.conftest import PLUGIN
@@ -49,7 +52,7 @@ def end(asked, task, psnr=None, failed="", **more):
     (task.folder / "metrics.jsonl").write_text("".join(f"{json.dumps(x)}\n" for x in lines))
 
 
-def test_a_sweep_is_short_is_run_once_an_arm_and_never_reads_the_held_out_clips(ask, packed):
+def test_a_sweep_takes_its_share_is_run_once_an_arm_and_never_reads_the_held_out_clips(ask, packed):
     asked = ask(seeds=[3, 4])
     (split,), tried = of_stage(asked, "vae_split"), of_stage(asked, "vae_sweep")
     assert asked.command(split).words[:3] == ("data", "subset", str(packed))
@@ -120,7 +123,71 @@ def test_a_diverged_rate_loses_but_another_failure_leaves_the_choice_open(ask):
     assert again.command(of_stage(again, "vae")[0]).load().optimizer.lr == 1e-3
 
 
-def test_with_prediction_the_rate_that_learns_nothing_does_not_win(ask):
+def test_a_sweep_is_as_long_as_its_stage_unless_it_is_quick(ask, plain):
+    plain["stages"]["vae"]["sweep"] = {}
+    plain["stages"]["vae"]["set"]["steps"] = 20
+    for words, steps in (((), 20), (("quick_sweeps=true",), 4)):
+        assert {task.plain["steps"] for task in of_stage(ask(*words), "vae_sweep")} == {steps}
+
+
+def grown(asked, psnr_at):
+    """Let a sweep's runs end with these scores, for as long as it asks for further ones."""
+    tried, sweep = of_stage(asked, "vae_sweep"), of_stage(asked, "vae")[0].sweep
+    runs = [(task.plain["optimizer"]["lr"], task) for task in tried]
+    while runs:
+        rate, task = runs.pop()
+        end(asked, task, psnr_at(rate), failed="" if psnr_at(rate) else DIVERGED)
+        if run := further_run(sweep, Journal(asked.folder)):
+            runs.append((run.rate, replace(task, address=run.address, folder=run.folder)))
+    return sweep
+
+
+@pytest.mark.parametrize(
+    ("psnr_at", "best", "ends"),
+    [
+        (lambda rate: 30 - abs(math.log10(rate) + 3), 1e-3, (1e-7, 1e-2)),
+        (lambda rate: 30 - abs(math.log10(rate) + 8), 1e-8, (1e-9, 1e-6)),
+        (lambda rate: 20.0 if rate < 1e-3 else None, 1e-4, (1e-7, 1e-3)),
+        (lambda rate: 30 + math.log10(rate) if rate < 1e-7 else None, 1e-8, (1e-9, 1e-6)),
+    ],
+    ids=["higher", "lower", "equal scores", "all diverged"],
+)
+def test_a_sweep_grows_until_its_best_rate_is_inside(ask, psnr_at, best, ends):
+    asked = ask("stages.vae.sweep.rates=[1e-7, 1e-6]", only="baseline")
+    choice = choose(grown(asked, psnr_at), Journal(asked.folder))
+    assert (choice.rate, choice.rates[0], choice.rates[-1]) == (best, *ends)
+
+
+def test_at_its_limit_a_sweep_gives_no_rate(ask):
+    asked = ask("stages.vae.sweep.rates=[1e-7, 2e-7]", only="baseline")
+    sweep = grown(asked, lambda rate: 30 + math.log10(rate))
+    with pytest.raises(ConfigError, match=r"1\.28e-05, is still the highest .* grown to 8 rates"):
+        choose(sweep, Journal(asked.folder))
+
+
+@pytest.mark.usefixtures("group")
+@pytest.mark.parametrize("limit", [6, 1])
+def test_a_study_trains_only_at_a_rate_inside_its_sweep(ask, plain, monkeypatch, limit):
+    run_in_this_process(monkeypatch)
+    monkeypatch.setattr(rate_choice, "MOST_FURTHER", limit)
+    del plain["factors"]["objective"]["baseline"], plain["claims"]
+    plain["stages"]["vae"]["sweep"] = {"rates": [1e-4, 1e-3]}
+    asked = ask()
+    assert cli.main(["study", str(asked.path)]) == (limit == 1)
+    first, second = read_outcomes(asked.folder)
+    if limit == 1:
+        assert "0.01, is still the highest" in first.failed
+        assert not list(asked.folder.glob("runs/vae/[!.]*"))
+        return
+    choice = first.sweeps["vae"]
+    assert choice == second.sweeps["vae"] and 1e-3 < choice.rate < choice.rates[-1]
+    assert read_config(Path(first.runs["vae"]))["optimizer"]["lr"] == choice.rate
+    tried = [read_config(run) for run in (asked.folder / "runs/vae_sweep").glob("[!.]*")]
+    assert sorted(one["optimizer"]["lr"] for one in tried) == list(choice.rates)
+
+
+def test_with_prediction_the_rate_that_learns_nothing_does_not_win(ask, plain):
+    plain["quick_sweeps"] = True
     asked = ask(only="baseline")
     scores = [(20.0, 0.07), (19.0, 0.02), (10.0, 0.1)]
     for task, (psnr, error) in zip(of_stage(asked, "vae_sweep"), scores, strict=True):
@@ -136,7 +203,7 @@ def test_with_prediction_the_rate_that_learns_nothing_does_not_win(ask):
 
 
 def test_a_job_waits_for_the_sweep_and_takes_its_rate_when_it_begins(ask, tmp_path, monkeypatch):
-    asked = ask(only="baseline")
+    asked = ask("quick_sweeps=true", only="baseline")
     after = {array.name: tuple(array.after) for array in arrays(asked)}
     assert (after["vae_sweep"], after["vae"]) == (("images", "vae_split"), ("images", "vae_sweep"))
     (tmp_path / "tasks").write_text(array_task(asked, of_stage(asked, "vae")[0]).line)
@@ -151,7 +218,8 @@ def test_a_job_waits_for_the_sweep_and_takes_its_rate_when_it_begins(ask, tmp_pa
 
 
 @pytest.mark.usefixtures("group")
-def test_a_study_trains_at_the_best_rate_and_its_page_warns_of_the_edge(ask, plain, monkeypatch):
+def test_a_quick_sweep_takes_a_rate_at_its_edge_and_the_page_says_so(ask, plain, monkeypatch):
+    plain["quick_sweeps"] = True
     run_in_this_process(monkeypatch)
     del plain["factors"]["objective"]["baseline"], plain["claims"]
     asked = ask()
@@ -183,7 +251,7 @@ def test_a_denoiser_is_swept_on_latents_of_the_split(ask, plain, packed, vae_run
     for stage, keys in {"extract_latents": clips | {"vae": str(vae_run)}, "latte": latte}.items():
         config = {"stage": stage, "plugins": [str(PLUGIN)], **keys}
         (vae_run.parent / f"{stage}.yaml").write_text(yaml.safe_dump(config))
-    plain |= {"claims": [], "seeds": [0], "factors": {"only": {"one": {}}}}
+    plain |= {"claims": [], "seeds": [0], "factors": {"only": {"one": {}}}, "quick_sweeps": True}
     plain["measures"] = {"flow": {"stage": "latte", "of": "held_out", "value": "flow"}}
     plain["stages"] = {
         "latents": {"config": str(vae_run.parent / "extract_latents.yaml")},
