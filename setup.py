@@ -28,6 +28,7 @@ setup(
     package_dir={"launchers.configs": "configs"},  # by itself the name is another project's
     package_data={
         "pvvae.stored": ["*.json"],
+        "pvvae.run": ["arch.sha256"],
         "launchers.configs": ["**/*.yaml", "**/*.csv", "shipped.txt"],
         "pvvae.pretrained": ["models/*", "models/*/*", "models/*/*/*"],
         "pvvae.pages": ["*.css", "*.js"],

@@ -35,22 +35,28 @@ Row = dict[str, Any]
 
 
 def network_digest(network: nn.Module, settings: object) -> str:
-    """A digest of a network's weights, of its ``settings``, and of the code of its plugins."""
+    """A digest of a network's weights, of its ``settings``, and of the user's code in it."""
     import torch
 
     from arch.registry import SHIPPED
+    from pvvae.run.code import LIBRARIES, edits_among, imported_files
 
     digest = hashlib.sha256(json.dumps(settings, sort_keys=True, default=str).encode())
     for name, value in sorted(network.state_dict().items()):
         if isinstance(value, torch.Tensor):
             digest.update(name.encode())
             digest.update(value.cpu().contiguous().flatten().view(torch.uint8).numpy().data)
+    own, ours = set[Path](), set[Path]()
     for kind in dict.fromkeys(type(module) for module in network.modules()):
         with suppress(OSError, TypeError):  # a class may have no file
             file = Path(inspect.getfile(kind))
-            is_library = not {"site-packages", "dist-packages"}.isdisjoint(file.parts)
-            if not (is_library or kind.__module__.startswith(SHIPPED)):
+            if kind.__module__.startswith("arch."):
+                ours.add(file)
+            elif LIBRARIES.isdisjoint(file.parts) and not kind.__module__.startswith(SHIPPED):
                 digest.update(file.read_bytes())
+                own.add(file.resolve())
+    for edit in sorted(edits_among(imported_files(own | ours) - own).values()):
+        digest.update(edit.encode())
     return digest.hexdigest()
 
 

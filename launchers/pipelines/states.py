@@ -23,7 +23,7 @@ from pvvae.run.data_seen import DIGITS, data_named, index_digest
 from pvvae.run.declarations import NamedInput
 from pvvae.run.fingerprints import fingerprint, recorded, replaced_versions
 from pvvae.run.folder import checkpoint_folders, is_begun, is_finished, newest_step, read_config
-from pvvae.run.inputs import OutOfDateError, changed_captions, in_words, inputs_of
+from pvvae.run.inputs import OutOfDateError, changed_captions, changed_modules, in_words, inputs_of
 from pvvae.run.interface import Input
 from pvvae.run.outdated import matters, outdating
 from pvvae.run.replaced import RETRAINED, bring_back, set_aside
@@ -68,7 +68,9 @@ def _fits(run: Path, job: Job, before: Sequence[Job]) -> bool:
         if job.problem or forbidden_changes(run, job.plain, job.config):
             return False
         then, done = recorded(run), is_done(run, job.plain)
-        return not changed_captions(run, job.plain) and all(
+        if changed_captions(run, job.plain) or any(changed_modules(run)):
+            return False
+        return all(
             fingerprint(one.name, encoder=one.holds == "encoder") == then[key]
             for key, one in inputs.items()
             if key in then and matters(one, trains=job.trains, finished=done)

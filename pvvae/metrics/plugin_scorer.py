@@ -15,13 +15,14 @@ from torch import Tensor
 
 from pvvae import config as codec
 from pvvae import distributed
-from pvvae.config.reading import file_digest
 from pvvae.errors import ConfigError, shown
 from pvvae.files import write_json
 from pvvae.metrics.intervals import jackknife_interval, mean_interval
 from pvvae.metrics.plugins.interface import MetricConfig, Metrics, ScoredClip, check_metrics
 from pvvae.metrics.results import Results, Value
 from pvvae.metrics.score_catalog import ENDS, LABELS, PLUGIN_PREFIX, SCORES, VALIDATION_FILE
+from pvvae.run.code import edits_among, imported_files, name_in_arch
+from pvvae.run.fingerprints import digest_of
 from pvvae.run.progress import say
 
 REAL = "real_"
@@ -213,10 +214,12 @@ class PluginScorer:
 
 @cache
 def _code_of(metric: type[MetricConfig]) -> dict[str, str]:
-    """The digest of a user's file, since scores from before and after an edit do not compare."""
+    """The digest of a user's code, since scores from before and after an edit do not compare."""
     if metric.__module__.startswith("pvvae.metrics."):
         return {}
-    return {"file_digest": file_digest(Path(inspect.getfile(metric)))[:16]}
+    files = imported_files([Path(inspect.getfile(metric))])
+    own = (file for file in files if not name_in_arch(file))
+    return {"file_digest": digest_of(sorted(edits_among(own).values()))[:16]}
 
 
 def _is_mean(metric: MetricConfig) -> bool:

@@ -32,6 +32,7 @@ from pvvae.plan.plan import (
 )
 from pvvae.plan.stage import stage_of
 from pvvae.plan.training_configs import Training
+from pvvae.run.code import imported_files
 from pvvae.training.monitoring.gpus import DEVICES
 from pvvae.training.monitoring.throughput import peak_flops
 from pvvae.vae.config import VAETrainingConfig
@@ -101,7 +102,7 @@ def training_cost(
     else:
         shapes = stored = stored or stored_clips(config.data)
         plain["data"] |= {"train": None, "held_out": None}
-    plugins = [_written(Path(name)) for name in plain.get("plugins") or ()]
+    plugins = sorted(map(_written, imported_files(map(Path, plain.get("plugins") or ()))))
     asked = [plain, machines, freeze_encoder, timed, measured, encoder, shapes, plugins]
     asked += [with_memory, _source_state()]
     digest = hashlib.sha256(json.dumps(asked, sort_keys=True, default=repr).encode())

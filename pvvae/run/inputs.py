@@ -1,11 +1,13 @@
 """The inputs of a run, known by content: recording them, and finding those that have changed.
 
-An input is a file or folder that the stage declares: weights, clips, latents, samples or a plugin's
-code. Results of an input that has changed are refused as out of date. A finished training run is
-kept, and only prints a note. An input that is missing does not count as changed.
+An input is a file or folder that the stage declares: weights, clips, latents, samples or the code
+of a plugin, of its modules or of a network. Results of an input that has changed are refused as out
+of date. A finished training run is kept, and only prints a note. An input that is missing does not
+count as changed.
 """
 
-from collections.abc import Collection, Mapping
+import os
+from collections.abc import Collection, Iterator, Mapping
 from contextlib import suppress
 from dataclasses import asdict, dataclass, replace
 from pathlib import Path
@@ -13,9 +15,10 @@ from typing import Any
 
 from pvvae import formats
 from pvvae.addresses import is_remote
-from pvvae.config.reading import read_object
+from pvvae.config.reading import expected_form, read_object
 from pvvae.errors import ConfigError
 from pvvae.files import write_json
+from pvvae.run.code import ARCH, name_in_arch, version_of
 from pvvae.run.completeness import lost_file
 from pvvae.run.data_seen import INDEXES, LATENTS, data_seen, index_digest
 from pvvae.run.declarations import NamedInput, declared_inputs
@@ -26,6 +29,7 @@ from pvvae.run.fingerprints import (
     found_at,
     path_in_run,
     peek_config,
+    places_of,
     plugin_in_run,
     recorded,
 )
@@ -35,6 +39,8 @@ GENERATOR = "generator.json"
 """In a run of stage latte: the latents that it learns, and where their VAE is."""
 CAPTIONS = "captions"
 """The key under which a text-conditioned denoiser records its captions; not a config key."""
+MODULES = "modules"
+"""In ``INPUTS``: the version and the places of each source file that is used beside the plugins."""
 MADE = ("latents", "samples")
 """Inputs that are another run's results, and so can be out of date themselves."""
 
@@ -95,9 +101,17 @@ def inputs_of(
 
 
 def keep_inputs(
-    folder: Path, plain: Mapping[str, Any], *, only_new: bool = False, unused: Collection[str] = ()
+    folder: Path,
+    plain: Mapping[str, Any],
+    *,
+    only_new: bool = False,
+    unused: Collection[str] = (),
+    modules: Collection[Path] = (),
 ) -> None:
-    """Record a run's inputs, except ``unused`` plugins; ``only_new`` keeps existing records."""
+    """Record a run's inputs and ``modules``, but no ``unused`` plugin.
+
+    ``only_new`` keeps the existing records.
+    """
     known = recorded(folder)
     for key, one in inputs_of(plain).items():
         if one.name in unused or (key in known and (only_new or one.use == "start")):
@@ -106,9 +120,34 @@ def keep_inputs(
             known[key] = now
     if not only_new and (captions := _captions(plain)):
         known[CAPTIONS] = captions[1]
-    if known != recorded(folder):
+    before = recorded_modules(folder)
+    code = before if only_new else [_module_record(file, folder) for file in sorted(modules)]
+    if (known, code) != (recorded(folder), before):
         inputs = {key: asdict(one) for key, one in known.items()}
-        write_json(folder / INPUTS, {"inputs": inputs} | formats.stamp())
+        write_json(folder / INPUTS, {"inputs": inputs, MODULES: code} | formats.stamp())
+
+
+def recorded_modules(folder: Path) -> list[dict[str, Any]]:
+    """The records of a run's source files; none if it has no record."""
+    path = folder / INPUTS
+    return list(read_object(path).get(MODULES) or ()) if path.is_file() else []
+
+
+def _module_record(file: Path, run: Path) -> dict[str, Any]:
+    places = [name] if (name := name_in_arch(file)) else list(places_of(str(file), run=run))
+    return {"version": version_of(file), "places": places}
+
+
+def changed_modules(folder: Path) -> Iterator[Change]:
+    """The source files that differ from a run's record."""
+    with expected_form(folder / INPUTS):
+        for one in recorded_modules(folder):
+            name = one["places"][-1]
+            is_arch = not os.path.isabs(name)
+            file = ARCH.parent / name if is_arch else Path(found_at(one["places"], run=folder)[0])
+            if (version := version_of(file)) and version != one["version"]:
+                code, then = NamedInput("code", name=str(file)), Fingerprint(one["version"])
+                yield Change(key=MODULES, input=code, then=then, now=Fingerprint(version))
 
 
 def has_moved(key: str, folder: Path, plain: Mapping[str, Any]) -> bool:
@@ -135,7 +174,7 @@ def changed_inputs(folder: Path, plain: Mapping[str, Any] | None = None) -> list
             then, now = Fingerprint(seen[key]), Fingerprint(digest)
         if then is not None and now is not None and now.digest != then.digest:
             found.append(Change(key=key, input=one, then=then, now=now))
-    return found
+    return [*found, *changed_modules(folder)]
 
 
 def changed_captions(folder: Path, plain: Mapping[str, Any] | None = None) -> list[Change]:

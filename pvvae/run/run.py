@@ -13,7 +13,7 @@ import platform
 import subprocess
 import sys
 import time
-from collections.abc import Iterator, Mapping
+from collections.abc import Collection, Iterator, Mapping
 from contextlib import suppress
 from dataclasses import asdict, dataclass
 from functools import cache
@@ -32,6 +32,7 @@ from pvvae import distributed, formats
 from pvvae.config.layers import ORIGINS, with_origins
 from pvvae.errors import without_passwords
 from pvvae.files import raise_if_unwritable, write_json, write_text
+from pvvae.run.code import imported_files, name_in_arch
 from pvvae.run.completeness import FINISHED, lost_file, record_results
 from pvvae.run.data_seen import DATA_SEEN, data_named, data_seen, index_digest
 from pvvae.run.declarations import (
@@ -73,7 +74,7 @@ from pvvae.run.trust import remember
 from pvvae.stored.runs import going_on
 from pvvae.stored.steps import CLEAN_AVERAGE, STOPS_COLLAPSE
 
-# --- Unused plugins
+# --- The code that a run uses
 
 NETWORK_INPUTS = ("weights", "encoder", "generator")
 
@@ -97,6 +98,15 @@ def unused_plugins(config: Any, plain: Mapping[str, Any]) -> set[str]:
             if registry.module_file(module.__name__) not in used and choices and not may_need:
                 unused.add(name)
     return unused
+
+
+def used_modules(config: Any, unused: Collection[str]) -> set[Path]:
+    """The source files that ``config`` uses beside its plugins, but for those of ``unused``."""
+    plugins = {Path(name).resolve() for name in config.plugins if name not in unused}
+    imported = imported_files(map(Path, config.plugins))  # any of them may import a chosen class
+    classes = filter(None, map(registry.module_file, set(_modules_of(config))))
+    chosen = {file for file in classes if file in imported or name_in_arch(file)}
+    return imported_files(plugins | chosen) - plugins
 
 
 def _modules_of(value: Any) -> Iterator[str]:
@@ -248,7 +258,8 @@ class Run:
             self._record_data()
             for line in notes_on_inputs(self.folder, self._plain):
                 say(line)
-            keep_inputs(self.folder, self._plain, unused=self._unused)
+            modules = used_modules(config, self._unused)
+            keep_inputs(self.folder, self._plain, unused=self._unused, modules=modules)
             note_reader(self.folder)
         self._tracker = Tracker(config.tracking, folder=self.folder, settings=self._plain)
 

@@ -18,6 +18,7 @@ from pvvae.config.codec import SHIPPED_CONFIGS, find_config, shipped_name
 from pvvae.config.reading import file_digest
 from pvvae.errors import ConfigError
 from pvvae.files import default_cache
+from pvvae.run.code import edits_among, imported_files
 from pvvae.run.fingerprints import digest_of, path_in_run, plugin_in_run
 
 VARIABLE = "PVVAE_TRUSTED_CODE"
@@ -121,8 +122,10 @@ def _call_of(peer: Mapping[str, Any]) -> list[Any]:
 
 
 def _marks(plugin: Path) -> list[Any]:
-    """A plugin's path, which outlasts edits, and its text, which outlasts moves."""
-    return [["path", plugin.resolve()], ["text", file_digest(plugin)]]
+    """A plugin's path, which outlasts edits, and all its source, which outlasts moves."""
+    modules = edits_among(imported_files([plugin])).items()
+    texts = sorted([file.name, digest] for file, digest in modules)
+    return [["path", plugin.resolve()], ["text", file_digest(plugin), texts]]
 
 
 def _note(mark: object) -> Path:

@@ -1,9 +1,8 @@
 """Expanding a study into its runs; runs with equal configs are shared.
 
-A run's address is a digest of its stage's resolved config, its seed, the code of the plugins that
-it uses, and the addresses of the runs that it builds on. It leaves out what changes no result:
-where runs are stored, and options that only affect how a result is computed, unless a factor sets
-them.
+A run's address is a digest of its stage's resolved config, its seed, the user's code that it uses,
+and the addresses of the runs that it builds on. It leaves out what changes no result: where runs
+are stored, and options that only affect how a result is computed, unless a factor sets them.
 """
 
 import functools
@@ -16,7 +15,7 @@ from typing import Any
 
 from pvvae.errors import ConfigError
 from pvvae.run.folder import is_run
-from pvvae.run.inputs import changed_inputs
+from pvvae.run.inputs import MODULES, changed_inputs, recorded_modules
 from pvvae.run.resume import FREE_KEYS, FREE_WITHIN, bound
 from pvvae.stored.hashes import without_later_keys
 from pvvae.study.outcomes import Arm, arm_name, is_any_complete, plain_name
@@ -39,7 +38,7 @@ Resolve = Callable[[str, Sets], Mapping[str, Any]]
 SetsOf = Callable[[Arm, str], Sets]
 """A function that gives a cell's config overrides for a stage."""
 CodeOf = Callable[[str, Sets], Sequence[str]]
-"""A function from a stage and its overrides to the digests of the plugins that its run uses."""
+"""A function from a stage and its overrides to the digests of some code that its run uses."""
 FindRun = Callable[[Mapping[str, Any]], Path | None]
 """The folder of a finished run of a config, with its seed and inputs, that was made elsewhere."""
 ASSUMED = "assumed"
@@ -137,14 +136,17 @@ def expand(
     sets_of: SetsOf | None = None,
     find_run: FindRun = lambda plain: None,
     code_of: CodeOf = lambda stage, sets: (),
+    modules_of: CodeOf = lambda stage, sets: (),
 ) -> Expansion:
     """All cells with all seeds, and their runs; ``sets_of`` replaces ``study.sets``.
+
+    ``code_of`` gives the digests of plugins, and ``modules_of`` those of other source files.
 
     Raises:
         ConfigError: for a config that its stage refuses, or stages that wait for one another.
     """
     check_size(study, len(seeds))
-    expander = _Expander(study, resolve, sets_of or study.sets, find_run, code_of)
+    expander = _Expander(study, resolve, sets_of or study.sets, find_run, code_of, modules_of)
     cells = tuple(expander.cell(arm, seed) for seed in seeds for arm in study.arms)
     _check_different(cells[: len(study.arms)])
     if study.answer.kind == "benchmark":
@@ -168,10 +170,16 @@ def _check_different(cells: Sequence[Trial]) -> None:
 
 class _Expander:
     def __init__(
-        self, study: Study, resolve: Resolve, sets_of: SetsOf, find: FindRun, code_of: CodeOf
+        self,
+        study: Study,
+        resolve: Resolve,
+        sets_of: SetsOf,
+        find: FindRun,
+        code_of: CodeOf,
+        modules_of: CodeOf,
     ) -> None:
         self._study, self._resolve, self._sets_of, self._find = study, resolve, sets_of, find
-        self._code_of = code_of
+        self._code_of, self._modules_of = code_of, modules_of
         self._sweeps: dict[tuple[str, ...], tuple[Sweep, tuple[Task, ...]]] = {}
         self._plain: dict[object, tuple[Mapping[str, Any], str]] = {}
         self._tasks: dict[str, Task] = {}
@@ -308,7 +316,8 @@ class _Expander:
         plain, text = self._resolved(stage, arm, own, sets)
         drawn = seed if self._study.stages[stage].seeded else None
         needs = {name: task.address for name, task in needed.items()}
-        content = [stage, text, drawn, needs, *(sweep[0].identity if sweep[0] else ())]
+        modules = self._modules_of(stage, sets)
+        content = [stage, text, drawn, needs, *(sweep[0].identity if sweep[0] else ()), *modules]
         address = _digest([*content, *self._code(stage, sets, _digest(content))])
         if address not in self._tasks:
             labels = {f for a in needs.values() for f in self._labels[a]} | own.keys()
@@ -319,6 +328,8 @@ class _Expander:
             if folder is None and sweep[0] is None:
                 seeded = {} if drawn is None else {"seed": drawn}
                 folder = self._find(referred(plain, folders) | seeded)
+                if folder and modules and not recorded_modules(folder):  # its code is not known
+                    folder = None
             self._tasks[address] = Task(
                 stage=stage,
                 address=address,
@@ -339,7 +350,8 @@ class _Expander:
             return code
         if (run := self._there.get(address[:DIGITS])) is None or not is_run(run):
             return ()
-        return sorted(one.now.digest for one in changed_inputs(run) if one.input.holds == "code")
+        edits = (one for one in changed_inputs(run) if one.input.holds == "code")
+        return sorted(one.now.digest for one in edits if one.key != MODULES)
 
     def _resolved(
         self, stage: str, arm: Arm, own: Mapping[str, str], sets: Sets
