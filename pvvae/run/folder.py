@@ -31,8 +31,7 @@ INHERITED = "inherited.json"
 BEGUN = (
     *("config.yaml", "provenance.json", "data.json", "data_seen.json", "progress.json"),
     *("wandb", "wandb_id", "stalls", "profile", "baseline", INHERITED, GENERATOR, INPUTS),
-    "tracked.json",
-    "deepspeed",
+    *("tracked.json", "deepspeed", "origins.yaml"),
 )
 """The files and folders that a run may write before its first result."""
 QUARANTINE = "quarantine.jsonl"

@@ -13,11 +13,12 @@ from unittest.mock import Mock
 import pytest
 import yaml
 
+from pvvae.config.layers import typed_changes
 from pvvae.errors import ConfigError
 from pvvae.run import run as run_module
 from pvvae.run.folder import is_finished, read_config, read_metrics, runs_below
 from pvvae.run.processes import lock_folder
-from pvvae.run.resume import check_same_config
+from pvvae.run.resume import CURRENT_CHANGES, check_same_config
 from pvvae.run.run import Run, RunConfig
 from pvvae.run.tracking import TrackingConfig
 
@@ -346,3 +347,9 @@ def test_runs_behind_links_are_found_once(tmp_path):
     for name, target in links.items():
         (runs / name).symlink_to(target)
     assert runs_below(runs) == [runs / "big/one", runs / "own"]
+
+
+def test_a_run_that_was_refused_before_its_first_result_takes_the_corrected_key(folder):
+    for lr in (1.0, 0.5):
+        with CURRENT_CHANGES.set(typed_changes({"lr": lr})), opened(folder, lr=lr):
+            assert f"lr: {lr}" in (folder / "origins.yaml").read_text()
