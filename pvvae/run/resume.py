@@ -57,6 +57,16 @@ def recording(request: Request, changes: Sequence[layers.Change] = ()) -> Iterat
         CURRENT_CHANGES.reset(tokens[1])
 
 
+def is_our_choice(key: str, run: Path) -> bool:
+    """Whether a starting run has ``key`` from a default or a shipped file, and not from its user.
+
+    It is false for a run that has begun, and for a config that a program has built.
+    """
+    changes = CURRENT_CHANGES.get()
+    is_given = any(change.author == "user" and key in change.sets for change in changes)
+    return bool(changes) and not (is_given or is_begun(run))
+
+
 def request_of(path: Path, sets: Mapping[str, Any], *, run: Path | None = None) -> Request:
     """Find the shipped configs and user-set keys of a valid config file and its overrides.
 

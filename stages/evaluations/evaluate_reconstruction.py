@@ -54,6 +54,7 @@ from pvvae.run.folder import is_in_overfitting_test, is_run
 from pvvae.run.interface import OPTIONAL_CLIPS, OPTIONAL_WEIGHTS, Input, Interface
 from pvvae.run.items import ItemResults, ItemRow, ResumableItems
 from pvvae.run.progress import progress, say
+from pvvae.run.resume import is_our_choice
 from pvvae.run.run import Run
 from pvvae.vae.predictor import prediction_facts
 from pvvae.vae.step_zero import untrained_vae
@@ -251,7 +252,8 @@ def _predictor(config: Config, vae: PredictiveVAE) -> PredictiveVAE | None:
     """The VAE that predicts withheld frames, if any.
 
     Raises:
-        ConfigError: if ``predictor`` is not a VAE, or has another temporal stride than ``vae``.
+        ConfigError: if ``predictor`` is not a VAE, or has another temporal stride than ``vae``,
+            or if a shipped config names one that does not belong to ``vae``.
     """
     if config.predictor is None:
         return None if isinstance(config.vae, PeerConfig) else vae
@@ -263,8 +265,12 @@ def _predictor(config: Config, vae: PredictiveVAE) -> PredictiveVAE | None:
             f"predictor: {config.predictor} has groups of {theirs} frames, and vae of {mine}; name "
             "a VAE with the same stride in time"
         )
-    if encoder_digest(predictor.backbone.encoder) != encoder_digest(vae.backbone.encoder):
-        say(f"predictor: {config.predictor} has another encoder than vae; {OWN_PREDICTOR}")
+    is_other = encoder_digest(predictor.backbone.encoder) != encoder_digest(vae.backbone.encoder)
+    if is_other and is_our_choice("predictor", Path(config.run)):
+        raise ConfigError(
+            f"predictor: the config's {config.predictor} has another encoder than vae; name the "
+            "run that predicts for it, or set predictor=null to use vae itself"
+        )
     return _tiled_like(vae, predictor.to(distributed.device()))
 
 

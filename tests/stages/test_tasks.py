@@ -16,6 +16,7 @@ from launchers import cli
 from launchers.jobs.command import StageCommand
 from launchers.pipelines.pipeline import read_pipeline
 from pvvae.autoencoder import Autoencoder
+from pvvae.config.layers import Change, typed_changes
 from pvvae.config.reading import read_object
 from pvvae.data.clips import TrainingClips
 from pvvae.data.video.pixels import to_pixels, to_uint8
@@ -29,6 +30,7 @@ from pvvae.report.fed_clips import training_clips
 from pvvae.report.runs.run_records import find_groups
 from pvvae.report.runs.summary import summary
 from pvvae.run.folder import read_config
+from pvvae.run.resume import CURRENT_CHANGES
 from pvvae.vae import trainer
 from stages import program
 from tests.arch.peers.tiny_diffusers import save_tiny
@@ -265,6 +267,20 @@ def test_an_inherited_predictor_is_named():
     config = program.load(ROOT / "configs/cnn/evaluate_reconstruction.yaml", [f"vae={RUNS}"])[1]
     with pytest.raises(ConfigError, match=r"^predictor: runs/cnn/predictive: .*predictor=null"):
         config.check(1)
+
+
+def test_the_prediction_of_another_vae_is_scored_only_if_the_user_names_it():
+    other = {"predictor": str(RUNS / "image_pretrain"), "run": "mixed"}
+    words = [f"{key}={value}" for key, value in other.items()]
+    start, config = program.load(RUNS / "evaluate_reconstruction/config.yaml", words)
+    with (
+        CURRENT_CHANGES.set([Change("config", "shipped", other, "us")]),
+        pytest.raises(ConfigError, match=r"has another encoder than vae.*predictor=null"),
+    ):
+        start(config)
+    with CURRENT_CHANGES.set(typed_changes(other)):
+        start(config)
+    assert read_object(Path("mixed/results.json"))["metrics"]["predicted_mse"]["value"] > 0
 
 
 def test_the_report_says_when_the_scored_decoder_was_not_trained_to_predict():
