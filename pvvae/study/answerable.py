@@ -45,13 +45,16 @@ def shortcomings(study: Study, seeds: Collection[int]) -> list[str]:
     return found
 
 
-def unseen_data(study: Study, cells: Sequence[Trial], videos: int | None) -> list[str]:
+def unseen_data(
+    study: Study, cells: Sequence[Trial], videos: int | None, *, fatal: bool = False
+) -> list[str]:
     """A warning if the runs of a scaling study are too short to see their subsets.
 
     Args:
         study: the study.
         cells: its cells.
         videos: the number of all training videos, if the study scales over them.
+        fatal: whether to return the line that no law can be fitted, instead of the milder one.
     """
     if videos is None or study.data is None:
         return []
@@ -64,14 +67,14 @@ def unseen_data(study: Study, cells: Sequence[Trial], videos: int | None) -> lis
         subset = cell.runs.get(next(references(plain["data"]["train"]), ""))
         held.append(_videos_in(subset.sets, videos) if subset else videos)
         seen.append(min(held[-1], drawn))
-    if held == seen:
+    if held == seen or has_enough_sizes(seen) == fatal:
         return []
     fewest = min(drawn for whole, drawn in zip(held, seen, strict=True) if drawn < whole)
     short = (
         f"stage {study.data} draws only {fewest:,} clips in all its steps, but the largest subset "
         f"has {max(held):,} videos"
     )
-    if has_enough_sizes(seen):
+    if not fatal:
         return [f"{short}, so its runs count only the videos that they have seen; raise its steps"]
     return [
         f"{short}. That leaves too few different sizes for a law or a forecast; raise its steps, "

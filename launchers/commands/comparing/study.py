@@ -468,14 +468,16 @@ def _shortcomings(asked: StudyRequest, *, pilot: bool) -> list[str]:
     """List the reasons why the study's design cannot answer its questions.
 
     Raises:
-        ConfigError: if there is one, unless the study is a pilot or has already begun.
+        ConfigError: if there is one or a flaw, unless the study is a pilot or has already begun.
     """
-    from pvvae.study.answerable import shortcomings
+    from pvvae.study.answerable import shortcomings, unseen_data
 
     # --seeds may run a part of the file's seeds now, and the others later.
     found = shortcomings(asked.study, {*asked.study.seeds, *asked.reported.seeds})
-    if found and not (pilot or asked.is_begun):
-        raise ConfigError(f"{asked.path}: {found[0]}, or run it anyway with --pilot")
+    found += unseen_data(asked.study, asked.whole.cells, asked.videos, fatal=True)
+    if (reasons := [*found, *asked.flaws]) and not (pilot or asked.is_begun):
+        reason = reasons[0].removesuffix(".")
+        raise ConfigError(f"{asked.path}: {reason}, or run it anyway with --pilot")
     return found
 
 

@@ -119,6 +119,13 @@ def test_an_edit_of_a_plugin_changes_only_the_runs_that_use_it(plugins, uncounte
     assert cells(asked)["vit"].runs["rebuilt"].plain["plugins"] == []
 
 
+def test_a_new_study_is_refused_unless_its_rows_compress_alike(uncounted, capsys):
+    assert cli.main(["study", str(STUDY), *BALLS, "--dry-run"]) == 2
+    remedy = "Add latent=t4s16c8 to give all rows the same latents, or run it anyway with --pilot\n"
+    assert capsys.readouterr().err.endswith(remedy)
+    assert ask("latent=t4s16c8").notes == ()
+
+
 def test_rows_that_continue_other_frames_are_a_flaw(uncounted):
     rows = "fine: {vae: {latent: t4s8c16}}, coarse: {vae: {latent: t8s8c16}, continued: {known: K}}"
     text = f"""
@@ -135,6 +142,22 @@ def test_rows_that_continue_other_frames_are_a_flaw(uncounted):
     assert "from 9 and 17 frames" in ask(*words, file=Path("strides.yaml")).flaws[0]
     Path("strides.yaml").write_text(text.replace("known: K", "known: 2"))
     assert not ask(*words, file=Path("strides.yaml")).flaws
+
+
+def test_a_scaling_study_whose_runs_are_too_short_for_a_law_is_refused(capsys):
+    file = CONFIGS / "studies/data_size.yaml"
+    assert cli.main(["study", str(file), *BALLS[:2], "steps=3", "--dry-run"]) == 2
+    assert "too few different sizes" in capsys.readouterr().err
+
+
+def test_the_comparison_of_the_readme_has_no_warning(uncounted):
+    write_waves("DIR", count=12, side=128)
+    *_, file, videos, size, rows, equal = shlex.split(
+        block("../README.md", "Compare your network with ours", "bash")
+    )
+    assert (
+        read(CONFIGS.parent / file, [videos, size, rows, equal], seeds=[0], only=None).notes == ()
+    )
 
 
 def test_equal_steps_also_equal_the_batches():
@@ -256,6 +279,7 @@ def study(*words, status=0):
 @pytest.mark.matrix
 def test_the_recipe_of_the_manual_retrains_only_the_edited_network(capsys):
     write_waves("DIR", count=12, side=32)
+    edit("mine.yaml", "latent_channels: 64", "latent_channels: 16")  # as at size=tiny
     _, *words = shlex.split(block("comparing.md", "Compare architectures", "bash"))
     words += ["sweep=false", *SHORT]
     folder = Path("runs/studies/backbones/tiny_equal_flops")

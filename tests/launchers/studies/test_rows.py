@@ -184,9 +184,9 @@ def test_a_wrong_size_gets_one_line(word, line):
 @pytest.mark.parametrize(
     ("steps", "line"), [(2000, None), (400, "count only the videos"), (3, "too few different")]
 )
-def test_runs_that_cannot_see_their_subsets_get_a_warning(steps, line):
+def test_runs_that_cannot_see_their_subsets_are_named(steps, line):
     asked = ask("data_size", *BALLS, f"steps={steps}")
-    found = unseen_data(asked.study, asked.whole.cells, asked.videos)
+    found = unseen_data(asked.study, asked.whole.cells, asked.videos, fatal=steps == 3)
     assert [line in one for one in found] == [True] * bool(line)
 
 
