@@ -182,17 +182,12 @@ def read_with_variables(path: Path, words: Sequence[str]) -> tuple[Study, Stated
     request = RecipeRequest.read([word for word in words if word not in own])
     typed, keys = request.variables, request.keys
     are_rows_typed = not keys.keys().isdisjoint(("networks", "equal"))
-    given = dict(declared)
     nested = codec.apply_overrides({}, own).get("variables")
-    for name, value in nested.items() if isinstance(nested, Mapping) else ():
-        if name in ("size", "videos"):
-            given[name] = value
-    given |= typed
+    given = {**declared, **(nested if isinstance(nested, Mapping) else {}), **keys, **typed}
     asked = _kind_of(str(given.get("size", "full")), path)
     on_balls = "videos" in given and balls.names_balls(str(given["videos"]))
     adapted = len(own) < len(words) or ("videos" in given and _inherits_section(path))
-    own_values = {**declared, **(nested if isinstance(nested, Mapping) else {}), **keys}
-    moves = bool(own_values.get(CAMERA_MOTION))
+    moves = bool(given.get(CAMERA_MOTION))
     conditions = Conditions(adapted=adapted, size=asked, on_balls=on_balls, moves_camera=moves)
     merged = merge_study(path, own, conditions)
     placeholders: dict[str, Any] = {}

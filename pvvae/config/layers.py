@@ -20,7 +20,7 @@ import yaml
 from pvvae.config.authors import ConfigFile, config_files
 from pvvae.config.codec import read_yaml, shipped_name
 from pvvae.config.deepspeed_file import DEEPSPEED_KEY
-from pvvae.config.overrides import apply_values, dotted, expanded, write_override
+from pvvae.config.overrides import OPTIMIZERS, apply_values, dotted, expanded, write_override
 from pvvae.errors import ConfigError, one_line
 
 Layer = Literal["default", "config", "size", "variable", "design", "key", "factor", "derived"]
@@ -128,10 +128,20 @@ class Settings:
         sets: dict[str, Any] = {}
         for key, value in change.sets.items() if change.applies else ():
             # A section is merged with an earlier one, which must therefore stay.
-            merges = isinstance(value, Mapping) and isinstance(self.sets.get(key), Mapping)
-            sets |= dotted(value, f"{key}.") if merges and "name" not in value else {key: value}
+            merges = isinstance(earlier := self.sets.get(key), Mapping)
+            sets |= _in_parts(key, value, earlier) if merges else {key: value}
         kept = {key: value for key, value in self.sets.items() if key not in sets}
         return Settings(self.base, kept | sets, (*self.changes, change))
+
+
+def _in_parts(path: str, value: Any, earlier: Any = None) -> dict[str, Any]:
+    """A block's values by their paths. One that replaces another by its ``name`` stays whole."""
+    if not isinstance(value, Mapping) or not (value or earlier):
+        return {path: value}
+    if "name" in value and path not in OPTIMIZERS and value["name"] != found_at(earlier, "name"):
+        return {path: value}
+    parts = (_in_parts(f"{path}.{key}", part) for key, part in value.items())
+    return {key: one for part in parts for key, one in part.items()}
 
 
 def merged(base: Mapping[str, Any], changes: Iterable[Change], *, name: str = "") -> Settings:

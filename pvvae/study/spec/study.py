@@ -511,24 +511,15 @@ _Unchecked = type("Study", (DeclaredStudy,), {})
 """The keys of a study under the name that messages give it."""
 
 
-def read_study(
-    path: Path,
-    overrides: Sequence[str] = (),
-    *,
-    adapted: bool = False,
-    size: str | None = None,
-    on_balls: bool = False,
-) -> Study:
+def read_study(path: Path, overrides: Sequence[str] = (), *, adapted: bool = False) -> Study:
     """Read and check a study's file, without opening the configs that its stages name.
 
-    ``adapted`` applies ``with_variables``, and ``size`` its entry of ``with_size``. ``on_balls``
-    applies ``with_balls`` instead of that entry, if the file has it.
+    ``adapted`` applies ``with_variables``.
 
     Raises:
         ConfigError: for anything wrong with it.
     """
-    conditions = Conditions(adapted=adapted, size=size, on_balls=on_balls)
-    return decode_study(merge_study(path, overrides, conditions).data, path)
+    return decode_study(merge_study(path, overrides, Conditions(adapted=adapted)).data, path)
 
 
 def decode_study(

@@ -41,3 +41,22 @@ def test_a_change_that_only_names_an_author_adds_no_override_but_is_defended():
     base, mine = BASE | MINE.sets, replace(MINE, applies=False)
     assert merged(base, [mine]).sets == {}
     assert merged(base, [mine, SIZE]).plain["steps"] == 2
+
+
+@pytest.mark.parametrize(
+    ("key", "earlier", "later", "both"),
+    [
+        ("optimizer", {"warmup": 7}, {"name": "muon"}, {"warmup": 7, "name": "muon"}),
+        ("backbone", {"name": "a", "x": 1}, {"name": "a", "y": 2}, {"name": "a", "x": 1, "y": 2}),
+        ("backbone", {"name": "a", "x": 1}, {"y": 2, "name": "b"}, {"name": "b", "y": 2}),
+        (
+            "objective",
+            {"x": 1, "masking": {"name": "a", "x": 1}},
+            {"masking": {"y": 2, "name": "b"}},
+            {"x": 1, "masking": {"name": "b", "y": 2}},
+        ),
+    ],
+)
+def test_two_blocks_under_one_key_merge_as_they_do_in_files(key, earlier, later, both):
+    changes = [Change("design", "", {key: block}) for block in (earlier, later)]
+    assert merged(BASE, changes).plain[key] == both
