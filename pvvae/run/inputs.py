@@ -34,6 +34,7 @@ from pvvae.run.fingerprints import (
     recorded,
 )
 from pvvae.stored import former
+from pvvae.stored.steps import known_by_index
 
 GENERATOR = "generator.json"
 """In a run of stage latte: the latents that it learns, and where their VAE is."""
@@ -163,15 +164,16 @@ def changed_inputs(folder: Path, plain: Mapping[str, Any] | None = None) -> list
     if plain is None:
         run, stored = folder, peek_config(folder)
         plain = stored if isinstance(stored, dict) else {}
-    known, seen, found = recorded(folder), data_seen(folder), []
+    known, found = recorded(folder), []
+    indexed = known_by_index(data_seen(folder), known)
     for key, one in inputs_of(plain, run=run).items():
         then, now = known.get(key), None
         if is_remote(one.name):  # only a run that continues asks a server (``other_data``)
             continue
         if then is not None:
             now = _fingerprint(one, then=then)
-        elif key in seen and (digest := index_digest(one.name)):  # as earlier releases recorded it
-            then, now = Fingerprint(seen[key]), Fingerprint(digest)
+        elif key in indexed and (digest := index_digest(one.name)):
+            then, now = Fingerprint(indexed[key]), Fingerprint(digest)
         if then is not None and now is not None and now.digest != then.digest:
             found.append(Change(key=key, input=one, then=then, now=now))
     return [*found, *changed_modules(folder)]

@@ -175,3 +175,11 @@ def timed_alike(costs: Sequence[Mapping[str, float]]) -> list[dict[str, float]]:
         for one in alike:
             one["seconds"] = one.pop(TRAINING_SECONDS)
     return alike
+
+
+def known_by_index(seen: Mapping[str, str], fingerprints: Mapping[str, Any]) -> dict[str, str]:
+    """A run at first recorded no fingerprints, but only the digests of indexes (``seen``).
+
+    The result has these digests for the inputs that can be recognised in no other way.
+    """
+    return {key: digest for key, digest in seen.items() if key not in fingerprints}

@@ -13,6 +13,7 @@ from pvvae.run.declarations import declared_inputs, interface_of
 from pvvae.run.interface import DECLARED, Input, Interface
 from pvvae.run.run import Run, RunConfig
 from pvvae.stored.interfaces import undeclared_input, undeclared_interface
+from pvvae.stored.steps import known_by_index
 from stages import program
 
 NOT_INPUTS = {"prompts", "negative_prompt", "classes", "scenes.kinds"}
@@ -99,3 +100,9 @@ def test_a_wrong_declaration_says_what_would_be_right():
         Interface(trains=True)(Config)
     with pytest.raises(ValueError, match="needs the key 'sauce'"):
         Interface(inputs={"sauce": Input("clips")})(Config)
+
+
+def test_an_input_without_a_fingerprint_is_known_by_its_index():
+    seen = {"data.train": "a", "data.held_out": "b"}
+    assert known_by_index(seen, {}) == seen
+    assert known_by_index(seen, {"data.train": "c"}) == {"data.held_out": "b"}
