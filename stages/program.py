@@ -24,7 +24,7 @@ from pvvae.config.layers import (
     merged,
     typed_changes,
 )
-from pvvae.errors import PASSWORD, ConfigError, one_line
+from pvvae.errors import PASSWORD, ConfigError, one_line, prefixed
 from pvvae.run.completeness import FINISHED, lost_weights
 from pvvae.run.data_seen import value_at
 from pvvae.run.declarations import PROVENANCE, interface_of
@@ -234,11 +234,9 @@ def decode(plain: Mapping[str, Any], path: Path) -> tuple[Callable[[Any], None],
     if not is_begun(Path(str(plain.get("run")))):
         _refuse_passwords(plain)
     module = stage_module(plain, path)
-    try:
+    with prefixed(str(path)):
         data = {key: value for key, value in _with_runs(plain).items() if key != "stage"}
         return module.run, _config(module.Config, spelled_out(data))
-    except ConfigError as error:
-        raise ConfigError(f"{path}: {error}") from None
 
 
 def _refuse_passwords(value: Any, key: str = "") -> None:
@@ -302,10 +300,8 @@ def spelled_out(plain: Mapping[str, Any]) -> dict[str, Any]:
         if not isinstance(given, Mapping) or LIKE not in given:
             continue
         rest = {name: value for name, value in given.items() if name != LIKE}
-        try:
+        with prefixed(f"{key}.{LIKE}"):
             data[key] = _network(key, Path(str(given[LIKE]))) | rest
-        except ConfigError as error:
-            raise ConfigError(f"{key}.{LIKE}: {error}") from None
     if isinstance(data.get("denoiser"), Mapping) and "latents" in data:
         from pvvae.denoiser.latent_shape import with_latent_shape  # imports torch
 

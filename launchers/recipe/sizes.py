@@ -14,7 +14,7 @@ from pvvae.config.authors import ConfigFile, config_files
 from pvvae.config.codec import SHIPPED_CONFIGS, find_config
 from pvvae.config.layers import ABSENT, Change, file_change, found_at
 from pvvae.config.overrides import dotted
-from pvvae.errors import ConfigError, quoted
+from pvvae.errors import ConfigError, prefixed, quoted
 from stages import program
 
 LADDER = ("tiny", "small", "base", "full")
@@ -113,10 +113,8 @@ class SizeFiles:
         if adamw and files[0].path.resolve() == SIZES / "overfit.yaml":
             files = [*config_files(SIZES / "overfit_adamw.yaml"), *files[1:]]
             data = reduce(codec.merge, (file.data for file in files))
-        try:
+        with prefixed(str(path)):
             size = codec.decode(Size, {key: v for key, v in data.items() if key != "plugins"})
-        except ConfigError as error:
-            raise ConfigError(f"{path}: {error}") from None
         return cls(size.on_balls() if on_balls else size, files, on_balls)
 
     def sections(self, network: str | None) -> list[Change]:

@@ -215,12 +215,10 @@ def read_with_variables(path: Path, words: Sequence[str]) -> tuple[Study, Stated
         changes = design_of(study, merged, stage, [*labels, f"{network}_{size}"])
         return [replace(one, sets=_filled(one.sets, placeholders)) for one in changes]
 
-    try:
+    with prefixed(str(path)):
         settings, recipe = _recipe(study, design, variables, keys)
         recipe = recipe if pipeline is None else with_pipeline_data(recipe, study)
         study = without_empty_subsets(study, recipe)
-    except ConfigError as error:
-        raise ConfigError(f"{path}: {error}") from None
     recipe.notes += notes
     is_as_declared = not typed and pipeline is None and not (equal_of(study) and are_rows_typed)
     fixed = {word.partition("=")[0] for word in own}
@@ -307,12 +305,10 @@ def _variant(study: Study, arm: Arm, stage: str) -> Variant:
 def _latent_of(study: Study, arm: Arm) -> str | None:
     """The latent that a cell's factors choose, if any."""
     stated = (_of_factors(study, arm, stage).get(LATENT) for stage in study.stages)
-    try:
+    with prefixed(f"row {arm_name(arm)!r}"):
         found = sorted({latent_label(one) for one in stated if one is not None})
         if len(found) > 1:
             raise ConfigError(f"{LATENT}: its stages have {' and '.join(found)}; give only one")
-    except ConfigError as error:
-        raise ConfigError(f"row {arm_name(arm)!r}: {error}") from None
     return found[0] if found else None
 
 

@@ -21,7 +21,7 @@ from arch import ranges, registry
 from pvvae.config.deepspeed_file import DEEPSPEED_KEY, deepspeed_beside
 from pvvae.config.overrides import apply_values, merge
 from pvvae.config.reading import list_of_texts, read_config_file, read_text
-from pvvae.errors import ConfigError, one_line, quoted, shown
+from pvvae.errors import ConfigError, one_line, quoted, said_of, shown
 from pvvae.packages import HOME
 
 # --- Shipped configs
@@ -150,10 +150,8 @@ def check_ranges(config: Any) -> None:
     Raises:
         ConfigError: naming the first such key.
     """
-    try:
+    with said_of(""):
         ranges.check(config)
-    except ValueError as error:
-        raise ConfigError(str(error)) from None
 
 
 def encode(config: Any) -> Any:
@@ -262,10 +260,8 @@ def _named(family: Any, data: Any, where: str) -> Any:
             return _dataclass(family, data, where)
         known = ", ".join(registry.names(family))
         raise ConfigError(f"{where}: needs a name; known names: {known}")
-    try:
+    with said_of(f"{where}.name"):
         target = registry.lookup(family, str(data["name"]))
-    except ValueError as error:
-        raise ConfigError(f"{where}.name: {error}") from None
     return _dataclass(target, {k: v for k, v in data.items() if k != "name"}, where)
 
 

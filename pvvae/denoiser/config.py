@@ -1,7 +1,5 @@
 """Config of stage latte, and loading its initial weights and latents."""
 
-from collections.abc import Iterator
-from contextlib import contextmanager
 from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Annotated, Literal
@@ -23,7 +21,7 @@ from pvvae.denoiser.validation import SampleFVDConfig
 from pvvae.distributed.micro_batches import check_clips, check_sharing
 from pvvae.engine import EngineConfig
 from pvvae.engine.settings import OptimizerConfig
-from pvvae.errors import ConfigError
+from pvvae.errors import ConfigError, prefixed
 from pvvae.pretrained.denoisers import check_denoiser_start, start_denoiser
 from pvvae.pretrained.text_encoder import TextConfig, encoder_size
 from pvvae.run.run import RunConfig
@@ -169,7 +167,7 @@ class DenoiserTrainingConfig(RunConfig):
             with_terms(denoiser, self.loss, seed=self.seed)
         check_sharing(denoiser, sp_size=self.sequence_parallel)
         if self.init is not None:
-            with _at_init():
+            with prefixed("init"):
                 check_denoiser_start(self.denoiser, Path(self.init))
         if self.batch % self.slots:
             raise ConfigError(
@@ -209,18 +207,9 @@ def build_denoiser(config: DenoiserTrainingConfig, *, classes: tuple[str, ...] =
     """Build the denoiser and load ``init``, if any. ``classes`` are the names of its labels."""
     denoiser = fresh_denoiser(config.denoiser, seed=config.seed)
     if config.init is not None:
-        with _at_init():
+        with prefixed("init"):
             start_denoiser(denoiser, config.denoiser, Path(config.init), classes=classes)
     return denoiser
-
-
-@contextmanager
-def _at_init() -> Iterator[None]:
-    """Prefix a ConfigError's message with the key ``init``."""
-    try:
-        yield
-    except ConfigError as error:
-        raise ConfigError(f"init: {error}") from None
 
 
 def open_latents(config: DenoiserTrainingConfig, *, run: Path) -> LatentSource:

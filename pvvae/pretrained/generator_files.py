@@ -26,7 +26,7 @@ from pvvae import config as codec
 from pvvae import formats
 from pvvae.config.reading import expected_form, parse_json, read_object
 from pvvae.data.latents.metadata import LatentScale, check_facts
-from pvvae.errors import ConfigError
+from pvvae.errors import ConfigError, prefixed
 from pvvae.files import raise_if_unwritable, write_atomic, write_json
 from pvvae.model import PredictiveVAE
 from pvvae.pretrained import weight_files
@@ -252,10 +252,8 @@ def pipeline_facts(folder: Path) -> GeneratorFacts:
     path = folder / DENOISER / CONFIG
     data = read_object(path)
     formats.check({key.removeprefix("_"): value for key, value in data.items()}, path)
-    try:
+    with prefixed(str(path)):
         return codec.decode(GeneratorFacts, {k: v for k, v in data.items() if k[:1] != "_"})
-    except ConfigError as error:
-        raise ConfigError(f"{path}: {error}") from None
 
 
 def pipeline_weights(folder: Path) -> Mapping[str, Tensor]:

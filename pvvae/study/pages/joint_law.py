@@ -16,7 +16,7 @@ from pvvae import config as codec
 from pvvae.config.codec import SHIPPED_CONFIGS, find_config
 from pvvae.files import write_text
 from pvvae.report.tables.formats import csv_table
-from pvvae.report.tables.grid import ABSENT, Grid, GridCell, Line
+from pvvae.report.tables.grid import ABSENT, Grid, GridCell, line_of
 from pvvae.run.data_seen import value_at
 from pvvae.run.fingerprints import digest_of
 from pvvae.study.analysis import SUMMARY_LINES
@@ -221,16 +221,8 @@ def law_grids(law: LawAnalysis) -> list[Grid]:
 def _grid(
     title: str, head: Iterable[str], rows: Iterable[Iterable[str | GridCell]], *remarks: str
 ) -> Grid:
-    def line(cells: Iterable[str | GridCell]) -> Line:
-        return Line(entries=tuple(GridCell(text=c) if isinstance(c, str) else c for c in cells))
-
-    return Grid(
-        title=title,
-        head=line(head),
-        lines=tuple(map(line, rows)),
-        num_labels=1,
-        remarks=remarks,
-    )
+    lines = tuple(map(line_of, rows))
+    return Grid(title=title, head=line_of(head), lines=lines, num_labels=1, remarks=remarks)
 
 
 def _entry(estimate: Estimate, form: Callable[[float], str]) -> GridCell:
