@@ -10,7 +10,7 @@ to catch typing mistakes, and does not say what a machine can hold.
 import dataclasses
 import functools
 from collections.abc import Iterator, Mapping
-from typing import Annotated, Any, Union, get_args, get_origin, get_type_hints
+from typing import Annotated, Any, Literal, Union, get_args, get_origin, get_type_hints
 
 BILLION = 10**9
 """The upper bound for counts. Ours: the largest video data sets have 10^8 clips."""
@@ -58,6 +58,8 @@ Length = Annotated[int, Range(1, 1_000_000)]
 """A clip's number of frames. Our upper bound is nine hours of video."""
 Pixels = Annotated[int, Range(1, 65_536)]
 """A height or width in pixels. Our upper bound is the side of a 4-gigapixel picture."""
+TileKey = Pixels | Literal["auto", "trained", "windows"] | None
+"""The type of a stage's key ``tile``."""
 Channels = Annotated[int, Range(1, 65_536)]
 """A layer's number of channels. Our upper bound is four times the widest published Transformer."""
 Cells = Annotated[int, Range(1, 1_024)]

@@ -4,14 +4,17 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Annotated
 
+import numpy as np
+
 from arch.ranges import Count, Positive, Range, Share, Workers
 from pvvae import distributed
 from pvvae.config import check_ranges
 from pvvae.data.clip_shape import ClipShape
 from pvvae.data.held_out import HeldOutClips, held_out_clips
-from pvvae.data.overlap import say_if_validated_on_training
 from pvvae.data.prepare.crop_shards import crop_parts, index_crops, write_crops
 from pvvae.data.random_crops import RandomCrops
+from pvvae.data.shards.index import ShardIndex
+from pvvae.data.shards.sides import TEST, VALIDATION, sides_of
 from pvvae.errors import ConfigError
 from pvvae.evaluate.moving_camera import cramped, no_room, with_room
 from pvvae.run.interface import Input, Interface
@@ -35,7 +38,8 @@ class Config(ClipShape, RunConfig):
     num: Count | None = None
     """Maximum number of training clips, taken evenly from the videos; null takes all."""
     num_held_out: Count | None = None
-    """Maximum number of held-out clips, taken evenly from the videos; null takes all."""
+    """Maximum number of validation clips, and of test clips, taken evenly from the videos; null
+    takes all."""
     fps: Positive | None = None
     """Frame rate of the output clips; null keeps all frames."""
     repeat: bool = False
@@ -67,9 +71,15 @@ class Config(ClipShape, RunConfig):
         }
 
     def _crops(self, name: str, folder: str, limit: int | None) -> HeldOutClips:
+        index, sides = ShardIndex.open(folder, cut=True), []
+        if name == "held_out" and self.score_on != "all":
+            index.mark_sides(marks := sides_of(index))
+            wanted = (VALIDATION, TEST) if self.score_on == "test" else (VALIDATION,)
+            sides = [found for one in wanted if (found := np.flatnonzero(marks == one).tolist())]
+
         def clips_of(height: int, width: int) -> HeldOutClips:
             return held_out_clips(
-                folder,
+                index,
                 frames=self.frames,
                 height=height,
                 width=width,
@@ -77,6 +87,7 @@ class Config(ClipShape, RunConfig):
                 fps=self.fps,
                 partly=True,
                 seed=self.seed,
+                sides=sides,
             )
 
         clips = clips_of(self.height, self.width)
@@ -86,9 +97,11 @@ class Config(ClipShape, RunConfig):
             # A few small videos are left out, with a line that says so.
             shape, clips = clips.shape, clips_of(*with_room(self.height, self.width))
             clips.shape = shape
+        if self.repeat and limit and sides:
+            clips.repeat_to(limit, sides)
         return RandomCrops(
             clips,
-            per_clip=-(-limit // len(clips)) if self.repeat and limit else 1,
+            per_clip=-(-limit // len(clips)) if self.repeat and limit and not sides else 1,
             min_scale=self.min_scale,
             camera_motion=self.camera_motion,
             flips=False,
@@ -115,7 +128,6 @@ def run(config: Config) -> None:
                 index_crops(
                     clips, list(parts[name]), settings | {"seed": config.seed}, fps=config.fps
                 )
-        say_if_validated_on_training(config)
         counts = {name: len(clips) for name, clips in splits.items()}
         lines = [{"split": name, "clips": count, "times": {}} for name, count in counts.items()]
         record.write_metrics([{"step": 0, "kind": "crops"} | line for line in lines])

@@ -8,7 +8,6 @@ from dataclasses import dataclass
 from typing import Any
 
 from arch.ranges import Steps
-from pvvae.data.overlap import say_if_validated_on_training
 from pvvae.errors import ConfigError
 from pvvae.plan.flops import micro_batch_counter, step_planner
 from pvvae.pretrained.inherited import inherited_from
@@ -51,9 +50,6 @@ class Config(VAETrainingConfig):
         if self.teacher is not None:
             return teacher_facts(self.teacher)
         return inherited_from(self.init, frozen_encoder=True)
-
-    def check_held_out(self) -> None:
-        say_if_validated_on_training(self)
 
 
 def run(config: Config) -> None:

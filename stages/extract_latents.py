@@ -9,17 +9,17 @@ from typing import Annotated, Any
 import numpy as np
 import torch
 
-from arch.ranges import Count, Range, Share, Workers
+from arch.ranges import Count, Range, Share, TileKey, Workers
 from pvvae import distributed
-from pvvae.autoencoder.tiling import TileKey, with_tile_key
+from pvvae.autoencoder.tiling import chosen_tile, with_tile_key
 from pvvae.data.clip_shape import ClipRate
 from pvvae.data.held_out import HeldOutClip, HeldOutClips, held_out_clips
+from pvvae.data.latents.batches import keep_sides
 from pvvae.data.latents.captions import begin_mirroring, keep_captions
 from pvvae.data.latents.clip_timing import first_windows_note, keep_clip_count, keep_rate
-from pvvae.data.latents.metadata import encoder_digest, open_shard
+from pvvae.data.latents.metadata import encoder_digest, keep_tile, open_shard
 from pvvae.data.latents.shards import channel_statistics, shard_path, write_shard, write_statistics
 from pvvae.data.mirroring import is_sided
-from pvvae.data.overlap import say_if_validated_on_training
 from pvvae.data.prepare.recorded_shots import recorded_shots
 from pvvae.data.random_crops import RandomCrops
 from pvvae.data.read_ahead import read_ahead
@@ -53,7 +53,7 @@ class Config(ClipRate, EncodedClips):
     train: str
     """Shards of the denoiser's training clips."""
     held_out: str | None = None
-    """Shards of its validation clips."""
+    """Shards of its validation and test clips."""
     windows: Windows = "all"
     """Whether to encode all consecutive clips of each stored video (all), or only one, as before
     pvvae 0.5 (first)."""
@@ -83,10 +83,11 @@ class Config(ClipRate, EncodedClips):
     repeats at most one file per process."""
     batch: Count = 4
     """Clips encoded at once."""
-    tile: TileKey = field(default=None, metadata={"omit_default": True})
+    tile: TileKey = "auto"
     """Encode in tiles of this many pixels, which saves memory and changes the latents. ``trained``
     takes the size of a Transformer's training crops, and ``windows`` attends in windows of that
-    size instead; null encodes whole frames."""
+    size instead. ``auto`` is ``trained`` where that helps, and null encodes whole frames. The
+    choice is stored with the latents."""
     workers: Workers | None = None
     """Video decoding workers per process; null decodes in the process itself."""
     max_unusable: Share | None = None
@@ -266,7 +267,9 @@ def run(config: Config) -> None:
         if record.finished:
             return
         frame = config.height, config.width
-        vae = with_tile_key(config.opened_vae(), config.vae, config.tile, frame=frame)
+        vae = config.opened_vae()
+        tile = keep_tile(record.folder, chosen_tile(vae.backbone, config.vae, config.tile, frame))
+        vae = with_tile_key(vae, config.vae, tile, frame=frame)
         if config.known is not None and config.known >= (groups := config.grid(vae.backbone)[0]):
             raise ConfigError(
                 f"known: a clip has {groups} groups, so at most {groups - 1} can be given"
@@ -301,7 +304,6 @@ def run(config: Config) -> None:
                 _encode_shard(vae, shard, config, quarantine, shards.part)
         encoder = encoder_digest(vae.backbone.encoder)
         lines = [_summarise(split, encoder) for split in splits]
-        say_if_validated_on_training(config)
         keep_rate(record.folder, splits[0].clips.index)
         record.write_metrics(lines)
         record.finish({str(line["split"]): line["clips"] for line in lines})
@@ -377,6 +379,8 @@ def _summarise(split: _LatentSplit, encoder: str) -> dict[str, Any]:
             unique=-(-statistics.clips * split.unique // len(split)),
         )
         keep_captions(split.folder, split.clips.index)
+        if split.name == "held_out":
+            keep_sides(split.folder, split.clips.index)
     return {
         "step": 0,
         "kind": "latents",

@@ -1,7 +1,7 @@
 """Generate videos: the denoiser turns noise into latents, and the VAE decodes them."""
 
 from collections.abc import Callable, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
 from typing import Literal
@@ -10,9 +10,9 @@ import torch
 from torch import Tensor
 
 from arch.interface import Backbone, Denoiser, PeerConfig
-from arch.ranges import Count, Length, Number, Pixels
+from arch.ranges import Count, Length, Number, Pixels, TileKey
 from pvvae import distributed
-from pvvae.autoencoder.tiling import TileKey, with_tile_key
+from pvvae.autoencoder.tiling import with_tile_key
 from pvvae.config import check_ranges
 from pvvae.data.held_out import HeldOutClips, held_out_clips
 from pvvae.data.latents.clip_timing import stored_rate
@@ -102,10 +102,11 @@ class Config(RunConfig):
     """Frame height in pixels; null is the training height."""
     width: Pixels | None = None
     """Frame width in pixels; null is the training width."""
-    tile: TileKey = field(default=None, metadata={"omit_default": True})
+    tile: TileKey = "auto"
     """Decode in tiles of this many pixels. ``trained`` takes the size of a Transformer VAE's
-    training crops, and ``windows`` attends in windows of that size instead; null decodes
-    whole frames."""
+    training crops, and ``windows`` attends in windows of that size instead. ``auto`` decodes
+    as the latents were encoded, or at another size with tiles where they help. null decodes whole
+    frames."""
     known: Number = 0
     """Number of latent frames that each window takes from the previous one in an autoregressive
     rollout; 0 generates the whole video at once. The windows have the training length, and a
@@ -194,8 +195,8 @@ class _Maker:
             known=config.known,
         )
         frame = shape[2] * backbone.stride.space, shape[3] * backbone.stride.space
-        option = "set tile=trained, or give `pvvae sample` --tile trained"
-        backbone = with_tile_key(vae, source, config.tile, frame=frame, option=option).backbone
+        tile = generator.facts.tile_for(config.tile, shape[2:])
+        backbone = with_tile_key(vae, source, tile, frame=frame).backbone
         generator.check_groups(shape[1], backbone, key="frames")
         if config.known:
             generator.check_history(key="known" if config.first is None else "first")

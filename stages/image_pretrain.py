@@ -5,7 +5,6 @@ from typing import Any
 
 from arch.interface import DiscriminatorConfig
 from arch.ranges import Steps
-from pvvae.data.overlap import say_if_validated_on_training
 from pvvae.plan.flops import micro_batch_counter, step_planner
 from pvvae.pretrained.inherited import inherited_from
 from pvvae.run.interface import Interface
@@ -32,9 +31,6 @@ class Config(VAETrainingConfig):
 
     def inherited(self) -> dict[str, Any] | None:
         return inherited_from(self.init, frozen_encoder=False)
-
-    def check_held_out(self) -> None:
-        say_if_validated_on_training(self)
 
 
 def run(config: Config) -> None:

@@ -5,15 +5,12 @@ from pathlib import Path
 
 from arch.ranges import Count, Share, Steps
 from pvvae import distributed
-from pvvae.autoencoder.tiling import say_if_too_large
 from pvvae.data.latents.clip_timing import first_windows_note
-from pvvae.data.overlap import say_if_validated_on_training
 from pvvae.denoiser.config import DenoiserTrainingConfig
 from pvvae.denoiser.trainer import train_denoiser
 from pvvae.engine import EngineConfig
 from pvvae.engine.settings import OptimizerConfig
 from pvvae.plan.flops import micro_batch_counter, step_planner
-from pvvae.pretrained.vae_source import bare_backbone
 from pvvae.run.interface import OPTIONAL_CLIPS, OPTIONAL_WEIGHTS, UNRECORDED, Input, Interface
 from pvvae.run.progress import say
 
@@ -49,23 +46,16 @@ class Config(DenoiserTrainingConfig):
     label_dropout: Share = 0.1
     """Probability of dropping the class or caption, for guidance; as in Latte's public code."""
     validation_clips: Count = 64
-    """Number of held-out latents for the validation loss."""
+    """Number of validation latents, and of test latents, for the held-out loss."""
     optimizer: OptimizerConfig = OptimizerConfig(lr=1e-4, schedule="constant", warmup=0)
     """Optimizer and schedule; lr is from section 4.1. We take that section's warm-up and cosine
     decay to apply only to the VAE, since Latte's code has neither."""
     engine: EngineConfig = EngineConfig(zero_stage=1, ema_decay=0.9999)
     """DeepSpeed settings; ema_decay is from Latte's public code."""
 
-    def check_held_out(self) -> None:
-        say_if_validated_on_training(self)
-
 
 def run(config: Config) -> None:
     """Train to the last step, resuming from the latest checkpoint if there is one."""
-    if not isinstance(online := config.latents, str) and isinstance(online.vae, str):
-        remedy = "use clips of that size, or the stage extract_latents with tile=trained"
-        frame = online.height, online.width
-        say_if_too_large(bare_backbone(Path(online.vae)), online.vae, frame, remedy=remedy)
     cached = [Path(config.latents)] if isinstance(config.latents, str) else []
     if distributed.is_main() and (note := first_windows_note(cached)):
         say(note)

@@ -4,7 +4,6 @@ from dataclasses import dataclass
 from typing import Any
 
 from arch.ranges import Steps
-from pvvae.data.overlap import say_if_validated_on_training
 from pvvae.plan.flops import micro_batch_counter, step_planner
 from pvvae.pretrained.inherited import inherited_from
 from pvvae.run.interface import Interface
@@ -27,9 +26,6 @@ class Config(VAETrainingConfig):
         if self.teacher is not None:
             return teacher_facts(self.teacher)
         return inherited_from(self.init, frozen_encoder=False)
-
-    def check_held_out(self) -> None:
-        say_if_validated_on_training(self)
 
 
 def run(config: Config) -> None:

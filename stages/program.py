@@ -41,7 +41,7 @@ from pvvae.run.resume import (
 )
 from pvvae.run.trust import checked_config
 from pvvae.stored import begun
-from pvvae.stored.runs import migrate
+from pvvae.stored.runs import former_settings, has_former_defaults, migrate
 
 _NOT_STAGES = ("program", "__main__")
 _RUN_KEYS = ("vae", "predictor", "control", "teacher", "init", "latents", "latte", "samples")
@@ -69,7 +69,8 @@ def load(path: Path, overrides: Sequence[str]) -> tuple[Callable[[Any], None], A
         ConfigError: for anything wrong with the file or the overrides.
     """
     data, sets = _read_yaml(path), codec.read_overrides(overrides)
-    return decode(_with_derived(merged(data, typed_changes(sets)).plain, path, sets)[0], path)
+    data = _as_begun(merged(data, typed_changes(sets)).plain)
+    return decode(_with_derived(data, path, sets)[0], path)
 
 
 def stored_config(run: Path, overrides: Sequence[str] = ()) -> Any:
@@ -211,8 +212,15 @@ def run_folder(path: Path, sets: Mapping[str, Any]) -> Path:
 
 
 def _read(path: Path, sets: Mapping[str, Any]) -> tuple[dict[str, Any], Request]:
-    data = merged(_read_yaml(path), typed_changes(sets)).plain
+    data = _as_begun(merged(_read_yaml(path), typed_changes(sets)).plain)
     return data, request_of(path, sets, run=Path(str(data.get("run"))))
+
+
+def _as_begun(data: dict[str, Any]) -> dict[str, Any]:
+    """Add the defaults of an earlier release, if that began the run or the one that it branches."""
+    for run in (Path(str(data.get(key))) for key in ("run", "branch")):
+        data = former_settings(run) | data if has_former_defaults(run) and is_begun(run) else data
+    return data
 
 
 def _read_yaml(path: Path) -> dict[str, Any]:

@@ -243,6 +243,7 @@ def test_the_stored_cells_on_balls_are_those_of_the_shipped_design(tmp_path, mon
     asked = read(Path(words[1]), words[2:], seeds=None, only=None)
     assert str(asked.folder) in (BALLS / "README.md").read_text()
     shutil.copytree(BALLS / "outcomes", asked.folder / "outcomes")
+    asked = read(Path(words[1]), words[2:], seeds=None, only=None)
     assert len(stored_cells(asked.study, asked.whole.cells)) == 25
     assert cli.main([*words, "--report"]) == 0
     said = capsys.readouterr().out

@@ -37,6 +37,7 @@ networks:
     data: {buckets: [{frames: 17, height: 32, width: 32, batch: 6}]}
     image_pretrain: {data: {buckets: [{frames: 1, height: 32, width: 32, batch: 6}]}}
 set:                           # keys as on the command line: for every stage that has them, or for the one named
+  score_on: all                # even a clip that was trained on
   backbone: {latent_channels: 32}
   height: 64
   width: 64

@@ -6,7 +6,7 @@ folder: runs/studies/scaling_law
 note: >-
   Every network starts from random weights, and each width has its own learning rate. The VAE has the paper's objective without the GAN and the
   image stage, and its loss is the MSE of reconstructions, with pixels in [-1, 1]. Every Latte learns the latents of one VAE, which saw all
-  training videos. Each seed draws its own nested subsets of the videos. Half of the held-out videos choose the length, and the others are reported.
+  training videos. Each seed draws its own nested subsets of the videos. The validation videos choose the length.
 variables: {videos: data/mine, size: full, backbone: vit}
 seeds: [0, 1]
 stages:
@@ -71,6 +71,12 @@ sizes:
     clips: {camera_motion: 1.0}  # as in its training clips
   mini_balls: {clips: {camera_motion: 0}}
   mini_muon: {vae: {optimizer.lr: auto}, tokenizer: {optimizer.lr: auto}, latte: {optimizer.lr: auto}}
+added:                           # a study that began with its own division of the held-out clips keeps it
+  stages:
+    validation: null
+    vae: &divided {set: {validation: null}}
+    tokenizer: *divided
+    latte: *divided
 laws:
   VAE: {stage: vae, widths: [1/4, 2/5, 5/8], videos: [1/243, 1/81, 1/27, 1/9, 1/3]}
   Latte: {stage: latte, widths: [1/4, 2/5, 5/8], videos: [1/48, 1/24, 1/12, 1/6, 1/3]}   # a video gives few latents, which are soon memorised

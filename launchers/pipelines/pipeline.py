@@ -57,7 +57,8 @@ from pvvae.run.processes import STOPPED
 from pvvae.run.progress import LOG, PLACE, log_line
 from pvvae.run.resume import averaging_from_start, forbidden_changes
 from pvvae.stored import begun
-from pvvae.stored.steps import Release
+from pvvae.stored.runs import has_former_defaults
+from pvvae.stored.steps import Release, former_defaults
 from pvvae.study.runs.journal import JOURNAL, Attempt, Journal
 from stages import program
 
@@ -586,12 +587,30 @@ def _read(path: Path, overrides: Sequence[str], *, on_slurm: bool) -> Pipeline:
             mine = [one.data.get("slurm") or {} for one in files if one.author == "user"]
             stated = {key: value for slurm in mine for key, value in slurm.items()} | stated
         pipeline = _adapted(pipeline, others, sized=file.sized, slurm=stated, on_slurm=on_slurm)
+    pipeline = _scoring_as_begun(pipeline)
     if file.until is not None:
         pipeline = _until(pipeline, file.until)
     if skips:
         commands = list(map(skipping_unreadable, pipeline.commands))
         pipeline = replace(pipeline, commands=commands, skips_unreadable=True)
     return _tuned(pipeline) if file.tune else pipeline
+
+
+def _scoring_as_begun(pipeline: Pipeline) -> Pipeline:
+    """Give every stage :func:`former_defaults`, if any has begun with them."""
+    if not any(map(has_former_defaults, _begun_runs(pipeline))):
+        return pipeline
+
+    def kept(command: Command) -> Command:
+        with suppress(ConfigError):  # its job reports a config that cannot be read
+            if isinstance(command, StageCommand):
+                plain = codec.apply_values(codec.read_yaml(command.config), command.sets)
+                former = former_defaults(plain.get("stage"))
+                unstated = {key: value for key, value in former.items() if key not in plain}
+                return replace(command, sets={**command.sets, **unstated})
+        return command
+
+    return replace(pipeline, commands=list(map(kept, pipeline.commands)))
 
 
 def _recipe_words(

@@ -115,7 +115,7 @@ def with_laws(study: Study) -> LawStudy:
         baseline={VIDEOS: str(max(design.videos[-2] for design in designs))},
         measures={
             LOSS: _measure("test_flow", "held-out loss", "test_mse"),
-            VALIDATION: _measure("flow", "validation loss", "mse"),
+            VALIDATION: _measure("validation_flow", "validation loss", "validation_mse"),
             PCA: _measure("test_pca_mse", "MSE of the PCA"),
             PSNR: _measure("test_psnr", "PSNR"),
         },
@@ -146,10 +146,10 @@ def _design(name: str, entry: LawEntry, plain: Mapping[str, Any]) -> LawDesign:
             f"scales {network}.width, which {plain[network]['name']} does not have; choose "
             "backbone=cnn or a Transformer"
         )
-    if plain["optimizer"]["schedule"] != "cooldown" or plain["validation"] is None:
+    if plain["optimizer"]["schedule"] != "cooldown":
         raise ConfigError(
-            f"stage {entry.stage} needs optimizer.schedule: cooldown, for its branches, and "
-            "`validation`, to choose among them; see configs/studies/scaling_law.yaml"
+            f"stage {entry.stage} needs optimizer.schedule: cooldown, for its branches; "
+            "see configs/studies/scaling_law.yaml"
         )
 
     def width(times: Fraction) -> int:

@@ -47,9 +47,10 @@ from pvvae.run.resume import (
     has_clean_average,
     has_fixed_decay,
 )
+from pvvae.run.scored import SCORE_ON
 from pvvae.stored import begun
-from pvvae.stored.runs import MIGRATED
-from pvvae.stored.steps import Release
+from pvvae.stored.runs import MIGRATED, has_former_defaults
+from pvvae.stored.steps import Release, former_defaults
 from pvvae.study.outcomes import OUTCOMES, Arm, read_outcomes
 from pvvae.study.runs.journal import Journal
 from pvvae.study.runs.network_facts import (
@@ -245,7 +246,10 @@ class StudyRequest:
             if "optimizer.name" in dotted(sets):  # the job would choose its rate by today's rules
                 former[RATE] = task.plain["optimizer"]["lr"]
             sets |= {key: value for key, value in former.items() if key not in sets}
-        sets = self.comparable(task) | sets
+        former = former_defaults(task.plain.get("stage"))
+        kept = {key: value for key, value in former.items() if task.plain.get(key, ...) == value}
+        kept |= {SCORE_ON: task.plain[SCORE_ON]} if self.study.score_on else {}
+        sets = kept | self.comparable(task) | sets
         sets = {"run": str(task.folder), **sets, **seed, **self.tuning(task), **self.tracking(task)}
         return StageCommand(
             config=config_path(entry, task.sets), sets=sets, changes=self._changes(task, sets)
@@ -374,6 +378,13 @@ def _as_begun(
     return replace(then, overrides=asked.overrides, notes=(*then.notes, note))
 
 
+def _began_with_former_defaults(folder: Path) -> bool:
+    """Whether a study's outcomes, or before it has any its runs, are from before 0.10.0."""
+    if outcomes := read_outcomes(folder):
+        return any(outcome.former_defaults for outcome in outcomes)
+    return any(map(has_former_defaults, (folder / RUNS).glob("[!.]*/[!.]*")))
+
+
 def _begun_runs(folder: Path) -> dict[str, Any]:
     """The seed of each run that has begun or has an outcome, by the name of its folder."""
     seeds: dict[str, Any] = {}
@@ -444,6 +455,8 @@ def _read(
         study = decode_study(without_nulls(merged, path), path, adapt=adapt)
         study = (stated := StatedSets.without_variables(study, merged)).study
         _refuse_latent_factors(path, study)
+    if study.former_defaults is None and _began_with_former_defaults(Path(study.folder)):
+        study = replace(study, former_defaults=True)
     chosen = tuple(dict.fromkeys(study.seeds if seeds is None else seeds))
     problems = list(recipe.problems) if recipe else []
     try:

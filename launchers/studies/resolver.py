@@ -20,9 +20,13 @@ from pvvae.config.reading import read_object
 from pvvae.errors import ConfigError, quoted
 from pvvae.run.declarations import declared_inputs, interface_of
 from pvvae.run.fingerprints import fingerprint
+from pvvae.run.folder import is_run
 from pvvae.run.interface import NETWORKS
+from pvvae.run.scored import SCORE_ON
 from pvvae.stored import begun
 from pvvae.stored.hashes import as_in_budgets, without_added_defaults
+from pvvae.stored.runs import former_settings
+from pvvae.stored.steps import former_defaults
 from pvvae.study.outcomes import Arm, arm_name
 from pvvae.study.spec.entries import (
     BASELINE,
@@ -189,6 +193,11 @@ class Resolver:
         if path not in self._files:
             self._files[path] = codec.read_yaml(path)
         data = codec.merge({"run": "run"}, self._files[path])
+        if self._study.former_defaults:
+            data = former_defaults(data.get("stage")) | data
+        elif path.name == "config.yaml" and is_run(path.parent):  # that of a pipeline's run
+            data = former_settings(path.parent) | data
+        data |= {SCORE_ON: self._study.score_on} if self._study.score_on else {}
         data = codec.apply_values(data, {key: v for key, v in sets.items() if key != CONFIG})
         data["plugins"] = list(dict.fromkeys([*(data.get("plugins") or ()), *self._study.plugins]))
         return data
@@ -215,7 +224,7 @@ ADAMW = "adamw"
 BUDGETS = "budgets.json"
 """In a study's folder: the FLOPs that its budgets were counted with. Counting takes seconds, and a
 later release may count otherwise, which would change the steps of a study that has begun."""
-UNCOUNTED = ("run", "seed", "init", "optimizer", "plugins", "loop")
+UNCOUNTED = ("run", "seed", "init", "optimizer", "plugins", "loop", SCORE_ON, "psnr_frames", "tile")
 """Keys that the networks' FLOPs do not depend on."""
 OPTIMIZER = "+optimizer:"
 """In the name of a stored count, the mark of the optimizers' FLOPs."""

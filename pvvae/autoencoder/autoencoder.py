@@ -23,15 +23,14 @@ from arch.interface import Bottleneck, bottleneck_of
 from arch.ranges import Length
 from pvvae.autoencoder.outputs import Decoded, Encoded, EncodedVideo, LatentDistribution
 from pvvae.autoencoder.tiling import (
-    CLEAR_GAIN,
+    TILE_CELLS,
     Tiling,
     decode_tiles,
+    do_tiles_help,
     encode_tiles,
-    gain_of_tiles,
     size_warning,
     trained_tiling,
     trained_window,
-    trial_pattern,
     unknown_size,
 )
 from pvvae.errors import said_of
@@ -44,8 +43,6 @@ from pvvae.user_values import check_pixel_range, whole_number
 if TYPE_CHECKING:
     from pvvae.autoencoder.long_video import VideoCoder
 
-TILE_CELLS = 32
-"""Latent cells along an edge of a tile. Ours: 512 pixels at stride 16, the paper's largest."""
 OVERLAP_CELLS = 8
 """The overlap of adjacent tiles in latent cells: a quarter tile, as in ``pvvae reconstruct``."""
 
@@ -57,7 +54,7 @@ class Autoencoder(nn.Module):
     ``config.scale_factor_spatial``. Inputs may have any floating-point type: the network computes
     in that of its weights, and the result has the input's. Causal attention looks back over
     ``config.trained_frames`` frames at most. On frames larger than ``config.trained_sizes`` a
-    Transformer needs :meth:`enable_tiling`, and warns once without it.
+    Transformer uses tiles where they help, unless :meth:`disable_tiling` is called.
     """
 
     pad: nn.Parameter | None
@@ -426,7 +423,7 @@ class Autoencoder(nn.Module):
             warnings.warn(unknown_size(remedy="pass that size as tile_size"), stacklevel=2)
 
     def disable_tiling(self) -> None:
-        """Take frames whole, without a warning about their size."""
+        """Take frames whole, also where a Transformer would do better with tiles."""
         self._tiling, self._keeps_whole = None, True
 
     def enable_windows(self, size: int | tuple[int, int] | None = None) -> None:
@@ -475,16 +472,16 @@ class Autoencoder(nn.Module):
         return decode_tiles(self.backbone, z, tiling, observed=observed)
 
     def _tiling_for(self, height: int, width: int) -> Tiling | None:
-        """The tiles for frames of this size. Warns once if a Transformer needs some."""
+        """The tiles for frames of this size. Warns once of windows that are too large."""
         sizes = self._config.trained_sizes
-        if self._tiling is not None and self._tiles_as_trained:
-            return self._default_tiling((height, width))
         is_unchosen = self._tiling is None and not self._keeps_whole
-        if is_unchosen and self._warns_of_size and not torch.compiler.is_compiling():
-            remedy = "call enable_tiling(), or disable_tiling() to keep whole frames"
-            if warning := size_warning(self.backbone, sizes, (height, width), remedy=remedy):
-                self._warns_of_size = False
-                warnings.warn(warning, stacklevel=5)
+        is_needed = is_unchosen and self.backbone.needs_tiles and sizes
+        if is_needed or (self._tiling is not None and self._tiles_as_trained):
+            return self._default_tiling((height, width))
+        may_warn = is_unchosen and self._warns_of_size and not torch.compiler.is_compiling()
+        if may_warn and (warning := size_warning(self.backbone, sizes, (height, width), remedy="")):
+            self._warns_of_size = False
+            warnings.warn(warning, stacklevel=5)
         return self._tiling
 
     def _default_tiling(self, frame: tuple[int, int]) -> Tiling | None:
@@ -496,11 +493,7 @@ class Autoencoder(nn.Module):
         if not (self.backbone.needs_tiles and sizes):
             return plain
         tiling = trained_tiling(self.backbone, sizes, frame, overlap=self._overlap)
-        if tiling is None or max(frame) > plain.size:
-            return tiling
-        if frame not in self._tiles_help and not torch.compiler.is_compiling():
-            frames = min(self._config.trained_frames, 1 + self.backbone.stride.time)
-            x = trial_pattern(frames, frame).to(self.device, self.dtype)
-            self._tiles_help[frame] = gain_of_tiles(self.backbone, x, tiling) > CLEAR_GAIN
-            torch.clear_autocast_cache()  # weights that the trial has cast would pass no gradient
+        if tiling and frame not in self._tiles_help and not torch.compiler.is_compiling():
+            frames = self._config.trained_frames
+            self._tiles_help[frame] = do_tiles_help(self.backbone, tiling, frame, frames)
         return tiling if self._tiles_help.get(frame, True) else None

@@ -10,13 +10,12 @@ from copy import deepcopy
 from dataclasses import dataclass
 from itertools import islice
 from pathlib import Path
-from typing import Literal
 
 import torch
 from torch import Tensor, nn
 
 from arch.interface import Backbone, PeerConfig, Posterior, bottleneck_of
-from arch.ranges import Pixels
+from arch.ranges import TileKey
 from pvvae.errors import ConfigError, said_of
 from pvvae.model import PredictiveVAE
 from pvvae.pretrained.stored_facts import Sizes
@@ -281,13 +280,12 @@ def unknown_size(*, remedy: str) -> str:
 BATCHED_PIXELS = 256 * 256
 """A Transformer's small tiles are batched up to this area, that of the paper's training crops.
 Other networks are tiled only to save memory, so they take one tile at a time."""
+TILE_CELLS = 32
+"""Latent cells along an edge of a tile. Ours: 512 pixels at stride 16, the paper's largest."""
 CLEAR_GAIN = 2.0
 """The dB that tiles must gain on the trial pattern. Ours: real clips gain up to this much less."""
 TELLING_ERROR = 0.25
 """A trial counts only if the error of whole frames is below this share of the clip's variance."""
-
-TileKey = Pixels | Literal["trained", "windows"] | None
-"""The type of a stage's key ``tile``."""
 
 
 def encode_tiles(
@@ -358,6 +356,20 @@ def _reported(
 
 
 @torch.no_grad()
+def do_tiles_help(backbone: Backbone, tiling: Tiling, frame: tuple[int, int], frames: int) -> bool:
+    """Whether tiles of the training size serve frames of this size better than whole frames do.
+
+    It depends on no video, since a decoder does not see the pixels and must choose as the encoder
+    did. Only frames that are slightly too large are tried, in a clip of at most ``frames`` frames.
+    """
+    if max(frame) > TILE_CELLS * backbone.stride.space:
+        return True
+    x = trial_pattern(min(frames, 1 + backbone.stride.time), frame).to(next(backbone.parameters()))
+    helps = gain_of_tiles(backbone, x, tiling) > CLEAR_GAIN
+    torch.clear_autocast_cache()  # weights that the trial has cast would pass no gradient
+    return helps
+
+
 def gain_of_tiles(backbone: Backbone, x: Tensor, tiling: Tiling) -> float:
     """By how many dB tiles reconstruct the clips ``x`` better than whole frames do.
 
@@ -440,18 +452,22 @@ class TiledBackbone(Backbone):
         return decode_tiles(self.whole, z, self.tiling, observed=observed)
 
 
-def say_if_too_large(
-    backbone: Backbone,
-    source: str | PeerConfig,
-    frame: tuple[int, int],
-    *,
-    remedy: str = "use clips of that size",
-) -> None:
-    """Print a warning if whole frames of this size exceed a Transformer's training crops."""
+def chosen_tile(
+    backbone: Backbone, source: str | PeerConfig, tile: TileKey, frame: tuple[int, int]
+) -> TileKey:
+    """What a stage's key ``tile`` comes to: ``auto`` is ``trained`` if that helps, or else None."""
     from pvvae.run.progress import say  # a standalone export has this module, but no runs
 
-    if warning := size_warning(backbone, _sizes(backbone, source), frame, remedy=remedy):
-        say(f"{source}: {warning}")
+    if tile != "auto":
+        return tile
+    sizes = _sizes(backbone, source)
+    if not backbone.needs_tiles:
+        if warning := size_warning(backbone, sizes, frame, remedy=""):
+            say(f"{source}: {warning}")
+        return None
+    tiling = trained_tiling(backbone, sizes, frame)
+    helps = tiling and do_tiles_help(backbone, tiling, frame, 1 + backbone.stride.time)
+    return "trained" if helps else None
 
 
 def _sizes(backbone: Backbone, source: str | PeerConfig) -> Sizes:
@@ -467,17 +483,15 @@ def with_tile_key(
     tile: TileKey,
     *,
     frame: tuple[int, int],
-    option: str = "set tile=trained",
 ) -> PredictiveVAE:
-    """Apply a stage's key ``tile``. Without it, warn if a Transformer's frames are too large.
+    """Apply a stage's key ``tile``.
 
     Args:
         vae: the VAE, which is not changed.
         source: the name or config from which the VAE was loaded.
         tile: a tile's edge in pixels, "trained" for the size of the training crops, "windows"
-            for attention in windows of that size instead of tiles, or None.
+            for attention in windows of that size instead of tiles, "auto" or None.
         frame: height and width of the stage's clips.
-        option: how the warning tells the user to turn tiles on.
 
     Returns:
         ``vae`` itself if no tiles are used, else a VAE with its weights and a
@@ -487,8 +501,7 @@ def with_tile_key(
         ConfigError: if ``tile`` is not a multiple of the stride, or the training size is unknown.
     """
     backbone = vae.backbone
-    if tile is None:
-        say_if_too_large(backbone, source, frame, remedy=f"to use tiles, {option}")
+    if (tile := chosen_tile(backbone, source, tile, frame)) is None:
         return vae
     sizes = _sizes(backbone, source)
     if tile == "windows":

@@ -6,7 +6,7 @@ reads and augments the clips in worker processes, and ``mirroring.py`` says whic
 flipped. ``usage.py`` records epochs, and ``idle_processes.py`` warns of unused processes.
 
 For evaluation, ``held_out.py`` gives deterministic clips, and ``read_ahead.py`` prefetches them.
-``validation_clips.py`` holds a run's validation set, and ``overlap.py`` warns if it was trained on.
+``scored_clips.py`` chooses the clips to score, and ``validation_clips.py`` holds those of a run.
 ``windows.py`` and ``random_crops.py`` choose the clips of a stored video that become latents,
 and ``shots.py`` reads overlapping clips across the samples of one shot.
 

@@ -6,6 +6,7 @@ from dataclasses import dataclass
 from arch.interface import Backbone
 from arch.ranges import Count, Length, Pixels, Positive
 from pvvae.data.held_out import HeldOutClips, held_out_clips
+from pvvae.data.shards.index import ShardIndex
 from pvvae.errors import ConfigError, said_of
 
 
@@ -75,13 +76,13 @@ class ClipShape(FrameSize):
 
     def held_out_clips(
         self,
-        folder: str,
+        folder: str | ShardIndex,
         *,
         limit: int | None = None,
         stride: int = 1,
         fps: float | None = None,
         partly: bool = False,
-        without: Sequence[int] = (),
+        sides: Sequence[Sequence[int]] = (),
     ) -> HeldOutClips:
         """Deterministic clips of this shape from a folder of shards.
 
@@ -99,5 +100,5 @@ class ClipShape(FrameSize):
             stride=stride,
             fps=fps,
             partly=partly,
-            without=without,
+            sides=sides,
         )

@@ -105,9 +105,20 @@ class HeldOutClips(FixedClips):
         """Number of stored samples that the clips are from."""
         return len(np.unique(self._chosen))
 
+    @property
+    def samples(self) -> list[int]:
+        """The number of each clip's sample in the index."""
+        return list(self._chosen.tolist())
+
     def shuffle(self) -> None:
         """Put the clips in a fixed random order."""
         order = seeding.numpy_generator(0, "order of clips").permutation(len(self))
+        self._chosen, self._windows = self._chosen[order], self._windows[order]
+
+    def repeat_to(self, count: int, sides: Sequence[Sequence[int]]) -> None:
+        """Repeat the clips of each group of samples until it has at least ``count``."""
+        groups = (np.flatnonzero(np.isin(self._chosen, side)) for side in sides)
+        order = np.concatenate([np.tile(group, -(-count // len(group))) for group in groups])
         self._chosen, self._windows = self._chosen[order], self._windows[order]
 
     def keep_first(self, count: int) -> None:
@@ -189,7 +200,7 @@ class CroppedClips(HeldOutClips):
 
 
 def held_out_clips(
-    folder: Path | str,
+    folder: Path | str | ShardIndex,
     *,
     frames: int,
     height: int,
@@ -202,12 +213,12 @@ def held_out_clips(
     windows: Windows = "first",
     step: int | None = None,
     find_shots: Callable[[ShardIndex], Shots] = Shots,
-    without: Sequence[int] = (),
+    sides: Sequence[Sequence[int]] = (),
 ) -> HeldOutClips:
     """All clips of a folder in their order, or ``limit`` of them, spread evenly over the videos.
 
     Args:
-        folder: the folder of shards.
+        folder: the folder of shards, or its index.
         frames: frames per clip.
         height: frame height in pixels.
         width: frame width in pixels.
@@ -222,20 +233,19 @@ def held_out_clips(
             among the ``limit`` are always drawn.
         step: start a clip every so many stored frames of a shot, instead of consecutively.
         find_shots: with ``step``, groups the samples into shots. By default none are joined.
-        without: the numbers of samples to leave out.
+        sides: the numbers of the samples to take, in groups that each give up to ``limit`` clips,
+            one group after the other. By default all samples are one group.
 
     Raises:
         ConfigError: if the folder has no shards, or samples that are too short or too small; if
             ``partly``, only where none fits.
     """
-    index = ShardIndex.open(folder, cut=partly)
+    index = folder if isinstance(folder, ShardIndex) else ShardIndex.open(folder, cut=partly)
     span = frames if fps else (frames - 1) * stride + 1
     if not partly:
         require_size(index, frames=span, height=height, width=width)
     some = fitting(index, frames=span, height=height, width=width, fps=fps, late=SURELY)
     usable = np.arange(len(index)) if some is None else some.numbers()
-    if without and not len(usable := usable[~np.isin(usable, without)]):
-        raise ConfigError(f"{folder}: only clips that were trained on are long and large enough")
     if step is None:
         shots, lengths = None, window_lengths(index, frames=frames, stride=stride, fps=fps)
         counts = window_counts(index, lengths) if windows == "all" else np.ones_like(lengths)
@@ -244,10 +254,18 @@ def held_out_clips(
     else:
         shots = find_shots(index)
         chosen, places = shots.clips(usable, step=step, frames=frames, stride=stride, fps=fps)
+    groups = [np.flatnonzero(np.isin(chosen, side)) for side in sides] or [np.arange(len(chosen))]
+    if sides and not all(map(len, groups)):
+        raise ConfigError(
+            f"{index.where}: its validation or test videos have no clip that is long and large "
+            "enough; ask for smaller clips, or set score_on=all"
+        )
     if limit is not None:
         videos = np.unique(index.column("source"), return_inverse=True)[1]
-        kept = _spread(videos[chosen], limit, seed=(seed or 0) if windows == "all" else seed)
-        chosen, places = chosen[kept], places[kept]
+        seed = (seed or 0) if windows == "all" else seed
+        groups = [group[_spread(videos[chosen[group]], limit, seed=seed)] for group in groups]
+    kept = np.concatenate(groups)
+    chosen, places = chosen[kept], places[kept]
     return HeldOutClips(
         index,
         chosen,

@@ -1,8 +1,8 @@
 """The held-out clips that validate a run: which of them guide choices, and reading them once."""
 
-from collections.abc import Callable, Generator, Sequence
+from collections.abc import Callable, Collection, Generator, Iterable, Mapping, Sequence
 from contextlib import closing
-from statistics import fmean
+from dataclasses import dataclass
 from typing import cast
 
 from pvvae import distributed, seeding
@@ -13,39 +13,54 @@ from pvvae.data.video.video import Frames
 from pvvae.distributed.collectives import alive
 from pvvae.distributed.micro_batches import items_of_sp_group
 from pvvae.errors import ConfigError
-
-TEST = "test_"
-"""Prefix of the metrics of the held-out clips that are no validation clips."""
+from pvvae.run.scored import TEST
 
 
+@dataclass(frozen=True)
 class ValidationSplit:
     """Splits held-out clips into validation clips, which guide choices, and test clips."""
 
-    def __init__(self, shards: str, clips: Sequence[int]) -> None:
+    validates: Sequence[bool]
+    """Whether each of the measured clips is a validation clip."""
+
+    @classmethod
+    def of_subset(cls, shards: str, clips: Sequence[int]) -> ValidationSplit:
         """``shards`` is a subset of the held-out folder, and ``clips`` has the measured clips' ids.
 
         Raises:
             ConfigError: if one side would be empty.
         """
-        index = ShardIndex.open(shards, cut=True)
-        names = zip(index.column("key").tolist(), index.column("source").tolist(), strict=True)
-        inside = {clip_id(key.decode(), source.decode()) for key, source in names}
-        self._validates = [clip in inside for clip in clips]
-        if len(set(self._validates)) < 2:
+        inside = set(clip_ids(ShardIndex.open(shards, cut=True)))
+        validates = [clip in inside for clip in clips]
+        if len(set(validates)) < 2:
             raise ConfigError(
-                f"validation: {shards} has {sum(self._validates)} of the {len(clips)} held-out "
+                f"validation: {shards} has {sum(validates)} of the {len(clips)} held-out "
                 "clips that are measured, but needs some and not all; measure more clips, or make "
                 "it with `pvvae data subset HELD_OUT --videos --fraction 1/2`"
             )
+        return cls(validates)
 
-    def mean(self, values: Sequence[float], *, test: bool) -> float:
-        """The mean of per-clip values over the test clips, or else over the validation clips."""
-        return fmean(self.side(values, test=test))
+    @classmethod
+    def without(cls, test: Collection[int], clips: Iterable[int]) -> ValidationSplit:
+        """The split in which those of the measured ``clips`` validate that are not in ``test``."""
+        tested = set(test)
+        return cls([clip not in tested for clip in clips])
 
-    def side[T](self, values: Sequence[T], *, test: bool) -> list[T]:
-        """Select from per-clip values those of the test clips, or else of the validation clips."""
-        pairs = zip(values, self._validates, strict=True)
-        return [value for value, validates in pairs if validates != test]
+    def logged(self, summary: Callable[[list[int]], Mapping[str, float]]) -> dict[str, float]:
+        """The ``summary`` of the places of the validation clips, and that of the test clips."""
+        values: dict[str, float] = {}
+        for prefix, validates in (("", True), (TEST, False)):
+            if places := [i for i, one in enumerate(self.validates) if one == validates]:
+                values |= {prefix + name: value for name, value in summary(places).items()}
+        if not any(self.validates):
+            raise ConfigError("none of the validation clips can be read; prepare the videos again")
+        return values
+
+
+def clip_ids(index: ShardIndex) -> list[int]:
+    """The :func:`clip_id` of each sample."""
+    names = zip(index.column("key").tolist(), index.column("source").tolist(), strict=True)
+    return [clip_id(key.decode(), source.decode()) for key, source in names]
 
 
 def clip_id(key: str, source: str) -> int:
@@ -63,19 +78,20 @@ class ValidationClips[T]:
     Those that cannot be read are left out on all processes alike.
     """
 
-    def __init__(self, read: ReadInOrder[T], *, count: int, sp_size: int) -> None:
+    def __init__(self, read: ReadInOrder[T], *, numbers: Iterable[int], sp_size: int) -> None:
         """Read each clip in the sequence-parallel group that will score it; a collective call.
 
         Args:
             read: yields the clips with the given numbers.
-            count: clips that are wanted, from number 0.
+            numbers: those of the clips that are wanted.
             sp_size: the number of processes in a group.
 
         Raises:
             ConfigError: if most cannot be read.
         """
         self._read, self._sp_size = read, sp_size
-        self._numbers = list(range(count))
+        self._numbers = list(numbers)
+        count = len(self._numbers)
         while problems := self._read_all():
             say_left_out(list(problems.values()), of=count)
             # This shifts the remaining clips to other groups, so all are read again.

@@ -7,10 +7,10 @@ from typing import Annotated, Literal
 import torch
 
 from arch.interface import Denoiser, DenoiserConfig
-from arch.ranges import Count, Range, Share, Steps
+from arch.ranges import Count, Range, Share, Steps, TileKey
 from pvvae import seeding
 from pvvae.config import check_ranges
-from pvvae.data.latents.batches import CachedLatents, Demand, LatentSource
+from pvvae.data.latents.batches import CachedLatents, Demand, LatentSource, cached_division
 from pvvae.data.latents.captions import latent_captions
 from pvvae.data.latents.shards import LatentDataset
 from pvvae.denoiser.loss import PLAIN, LossConfig, with_terms
@@ -46,6 +46,9 @@ class DenoiserTrainingConfig(RunConfig):
     the learning rate schedule. The result is that of one uninterrupted run."""
     latents: str | OnlineConfig
     """Run folder of extract_latents; or clips and a VAE, to encode them during training."""
+    tile: TileKey = "auto"
+    """Tiles in which clips are encoded during training, as in extract_latents. Cached latents keep
+    their own."""
     subset: str | None = None
     """Folder from ``pvvae data subset``: train only on the cached latents of its clips. They keep
     the normalisation of all latents, so that the losses of all subsets are comparable."""
@@ -59,11 +62,10 @@ class DenoiserTrainingConfig(RunConfig):
     """Probability of replacing a label by the null label, or a caption by the empty one, for
     classifier-free guidance."""
     validation_clips: Count
-    """Number of held-out latents for the validation loss."""
+    """Number of validation latents, and of test latents, for the held-out loss."""
     validation: str | None = None
-    """Folder from ``pvvae data subset`` that selects which held-out videos are used for validation.
-    Only its clips then give the validation metrics; the others are logged as ``test_...``, and take
-    part in no choice."""
+    """Folder from ``pvvae data subset`` with the held-out videos that validate, in place of those
+    that the data set or their names choose. The others are the test videos."""
     times: Literal["uniform", "logit_normal"] | TimesConfig = "uniform"
     """Distribution of the flow timesteps in training: uniform as in rectified flow, or logit_normal
     (SD3), which favours intermediate noise levels. A plugin is named as ``{name: NAME}``."""
@@ -142,6 +144,8 @@ class DenoiserTrainingConfig(RunConfig):
             check_latents(self, found.shape, found.classes, name=self.latents)
             if self.text is not None:
                 latent_captions(found)
+            if (held_out := Path(self.latents, "held_out")).is_dir():
+                cached_division(self, LatentDataset(held_out))
         else:
             self.latents.check(self.demand)
 
@@ -193,6 +197,7 @@ class DenoiserTrainingConfig(RunConfig):
             validated=self.validation_clips,
             sp_size=self.sequence_parallel,
             text=self.text is not None,
+            run=self,
         )
 
 
@@ -224,6 +229,7 @@ def open_latents(config: DenoiserTrainingConfig, *, run: Path) -> LatentSource:
         return cached
     source = OnlineLatents(config.latents, config.demand)
     check_latents(config, source.shape, source.classes, name=config.latents.train)
+    source.use_tiles(run, config.tile)
     source.find_scale(run)
     return source
 

@@ -10,11 +10,13 @@ from pathlib import Path
 import torch
 from torch import Tensor
 
-from arch.interface import Backbone, Posterior
+from arch.interface import Backbone, PeerConfig, Posterior
 from pvvae import distributed
+from pvvae.autoencoder.tiling import with_tile_key
 from pvvae.data.latents.batches import LatentSource
 from pvvae.denoiser.rollout import frames_of
 from pvvae.errors import ConfigError
+from pvvae.model import PredictiveVAE
 from pvvae.pretrained.vae_source import bare_backbone, open_vae
 
 
@@ -28,6 +30,12 @@ def encode_given_alone(backbone: Backbone, x: Tensor, *, known: int) -> Posterio
         torch.cat([first.mean, whole.mean[:, :, known:]], dim=2),
         torch.cat([first.logvar, whole.logvar[:, :, known:]], dim=2),
     )
+
+
+def like_latents(vae: PredictiveVAE, source: str | PeerConfig, latents: LatentSource) -> Backbone:
+    """The backbone of ``vae``, in the tiles in which the latents were encoded."""
+    height, width = (cells * vae.backbone.stride.space for cells in latents.scale.shape[2:])
+    return with_tile_key(vae, source, latents.tile, frame=(height, width)).backbone
 
 
 def leaking_backbone(
@@ -49,7 +57,7 @@ def leaking_backbone(
     try:
         if isinstance(vae, str) and bare_backbone(Path(vae)).causal:
             return None
-        backbone = open_vae(vae).backbone
+        backbone = like_latents(open_vae(vae), vae, latents)
     except ConfigError as error:
         raise ConfigError(
             f"history: the given frames need the VAE that made the latents ({error}); put it "

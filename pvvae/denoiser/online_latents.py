@@ -13,8 +13,9 @@ import torch
 from torch import Tensor
 
 from arch.interface import Backbone, PeerConfig, Posterior
-from arch.ranges import Count, Positive, Range, Share, Workers
+from arch.ranges import Count, Positive, Range, Share, TileKey, Workers
 from pvvae import distributed
+from pvvae.autoencoder.tiling import chosen_tile, with_tile_key
 from pvvae.config import check_ranges
 from pvvae.config.reading import expected_form, read_object
 from pvvae.data.clip_shape import ClipShape
@@ -28,10 +29,11 @@ from pvvae.data.latents.batches import (
     SourceCaptions,
     spread,
 )
-from pvvae.data.latents.metadata import ChannelStatistics, LatentScale, encoder_digest
+from pvvae.data.latents.metadata import ChannelStatistics, LatentScale, encoder_digest, keep_tile
 from pvvae.data.read_ahead import read_ahead
 from pvvae.data.schedule import Bucket
-from pvvae.data.validation_clips import ValidationClips, clip_id, frames_of
+from pvvae.data.scored_clips import Division, for_training
+from pvvae.data.validation_clips import ValidationClips, ValidationSplit, clip_id, frames_of
 from pvvae.data.video.pixels import to_pixels
 from pvvae.data.video.video import Frames
 from pvvae.distributed.micro_batches import items_of_sp_group, map_over_sp_groups
@@ -84,9 +86,13 @@ class OnlineConfig(ClipShape):
         if demand.text:
             clips.index.require_captions()
         if self.held_out is not None:
-            self.clips_of(self.held_out)
+            self.division(self.clips_of(self.held_out), demand)
         if isinstance(self.vae, str):
             self.shape_in(Path(self.vae))
+
+    def division(self, held_out: HeldOutClips, demand: Demand) -> Division | None:
+        """The held-out samples that a run scores; see :func:`for_training`."""
+        return demand.run and for_training(demand.run, "latents.held_out", held_out.index)
 
     def clips_of(self, folder: str, *, limit: int | None = None) -> HeldOutClips:
         """Fixed clips of a folder, without augmentation, at the training frame rate.
@@ -155,11 +161,14 @@ class OnlineLatents(LatentSource):
         samples = []
         if config.held_out is not None:
             held_out = config.clips_of(config.held_out)
+            self.division, own = config.division(held_out, demand), held_out.samples
             self._held_out = ValidationClips(
                 frames_of(held_out, workers=config.workers),
-                count=min(demand.validated, len(held_out)),
+                numbers=demand.held_out(self.division, own),
                 sp_size=demand.sp_size,
             )
+            test = self.division.test if self.division else ()
+            self.split = ValidationSplit.without(test, (own[i] for i in self._held_out.numbers))
             samples = [held_out.sample(number) for number in self._held_out.numbers]
         self._ids = [clip_id(sample.key, sample.source) for sample in samples]
         if demand.text:
@@ -171,11 +180,18 @@ class OnlineLatents(LatentSource):
                 digest=index.captions_digest,
                 mirrored=False,
             )
-        self._encoder = vae.backbone.to(distributed.device())
+        self._vae = vae.to(distributed.device())
+        self._encoder = vae.backbone
         self.schedule, self.quarantine = self._clips.schedule, self._clips.quarantine
         self.unique = len(self._clips.index)
         self.held_out = 0 if self._held_out is None else len(self._held_out)
         self.classes = tuple(self._clips.index.classes)
+
+    def use_tiles(self, run: Path, tile: TileKey) -> None:
+        """Encode in the tiles that ``tile`` comes to, and store them in ``run``; collective."""
+        source, frame = self._config.vae, (self._config.height, self._config.width)
+        self.tile = keep_tile(run, chosen_tile(self._vae.backbone, source, tile, frame))
+        self._encoder = with_tile_key(self._vae, source, self.tile, frame=frame).backbone
 
     def find_scale(self, run: Path) -> None:
         """Measure the latents' scale, or read the one that ``run`` stored; a collective call."""

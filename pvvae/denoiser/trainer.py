@@ -18,7 +18,7 @@ from pvvae.data.latents.batches import LatentBatch, SourceCaptions
 from pvvae.data.latents.captions import REMEDY
 from pvvae.data.mirroring import names_a_side
 from pvvae.data.usage import record_data
-from pvvae.data.validation_clips import TEST, ValidationSplit
+from pvvae.data.validation_clips import ValidationSplit
 from pvvae.denoiser.config import DenoiserTrainingConfig, build_denoiser, open_latents
 from pvvae.denoiser.data_fit import DenoiserFit
 from pvvae.denoiser.given_latents import leaking_backbone, with_encoded_prefixes
@@ -169,9 +169,11 @@ class DenoiserTrainer:
         say_idle(self.latents.schedule, sp_size=config.sequence_parallel)
         self.micro_batches = own_micro_batches(config.slots, sp_size=config.sequence_parallel)
         self.sp_groups = sp_group_and_count(config.sequence_parallel)[1]
-        self._split = None
-        if config.validation is not None and self.latents.held_out:
-            self._split = ValidationSplit(config.validation, self.latents.held_out_ids())
+        if self.latents.division:
+            self.latents.division.keep(folder)
+        if config.validation and self.latents.held_out and config.score_on != "validation":
+            ids = self.latents.held_out_ids()
+            self.latents.split = ValidationSplit.of_subset(config.validation, ids)
         self._text_encoder = None
         if config.text is not None and self.latents.captions is not None:
             check_captions(self.latents.captions, is_new=not newest_step(folder))
@@ -201,7 +203,11 @@ class DenoiserTrainer:
         self.early: SampleFVD | None = None
         if config.early.num:
             self.early = SampleFVD(
-                config.early, self.latents, seed=config.seed, sp_size=config.sequence_parallel
+                config.early,
+                self.latents,
+                seed=config.seed,
+                sp_size=config.sequence_parallel,
+                run=config,
             )
         self._leaking = None
         if config.history:
@@ -375,8 +381,7 @@ class DenoiserTrainer:
         """
         network, sp_size = self.denoiser, self.config.sequence_parallel
         # ZeRO 3 needs a pass from every process, and each holds only its own clips.
-        count = min(self.config.validation_clips, self.latents.held_out)
-        own = items_of_sp_group(count, sp_size=sp_size)[0]
+        own = items_of_sp_group(self.latents.held_out, sp_size=sp_size)[0]
         with self.kernels.for_metrics().applied(), self.engine.state.evaluating():
             logit = network.largest_logit(lambda: self._held_out_flow(own, ""))
         if logit is None:
@@ -386,8 +391,7 @@ class DenoiserTrainer:
 
     def _validation(self) -> dict[str, float]:
         """Mean loss of the held-out clips, which are split over processes; a collective call."""
-        count = min(self.config.validation_clips, self.latents.held_out)
-        captions = self.latents.captions
+        count, captions = self.latents.held_out, self.latents.captions
         own = [""] * count if captions is None else captions.held_out[:count]
 
         def losses(given: Sequence[str]) -> list[float]:
@@ -398,14 +402,14 @@ class DenoiserTrainer:
             )
 
         right, others = losses(own), shuffled(own)
-        flow = sum(right) / count if self._split is None else self._split.mean(right, test=False)
-        values = {"flow": flow, "score": -flow}
-        if self._split is not None:
-            values[f"{TEST}flow"] = self._split.mean(right, test=True)
-        if any(others):
-            wrong = losses([other or "" for other in others])
-            values |= text_gain([wrong[i] - right[i] for i in range(count) if others[i]])
-        return values
+        wrong = losses([other or "" for other in others]) if any(others) else []
+
+        def summary(places: list[int]) -> dict[str, float]:
+            gains = [wrong[i] - right[i] for i in places if others[i]]
+            return {"flow": sum(right[i] for i in places) / len(places)} | text_gain(gains)
+
+        values = self.latents.split.logged(summary)
+        return {"flow": values["flow"], "score": -values["flow"]} | values
 
     def _held_out_flow(self, index: int, caption: str) -> float:
         """Flow loss of one clip, averaged over the validation times."""

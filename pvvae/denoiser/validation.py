@@ -6,7 +6,8 @@ The curve comes from a small fixed set of noise and real clips, so publish the r
 """
 
 from collections.abc import Callable, Mapping, Sequence
-from dataclasses import dataclass, field
+from copy import copy
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any
 
@@ -19,9 +20,12 @@ from pvvae.config import check_ranges
 from pvvae.data.held_out import HeldOutClips, held_out_clips, say_left_out
 from pvvae.data.latents.batches import LatentSource
 from pvvae.data.read_ahead import read_ahead
+from pvvae.data.scored_clips import for_training, trains_on_any
+from pvvae.data.shards.index import ShardIndex
 from pvvae.data.video.clip_files import contact_sheet
 from pvvae.data.video.pixels import to_pixels, to_uint8
 from pvvae.data.video.video import SAMPLE_FPS, Frames, write_video
+from pvvae.denoiser.given_latents import like_latents
 from pvvae.denoiser.latte_latents import check_decoder
 from pvvae.denoiser.rectified_flow import SamplerConfig, continuing, sample
 from pvvae.denoiser.rollout import check_continued, frames_of
@@ -38,6 +42,8 @@ from pvvae.metrics.tracks import TrueTracks, track_errors, track_features, true_
 from pvvae.pretrained.text_encoder import TextEncoder
 from pvvae.pretrained.vae_source import open_vae
 from pvvae.run.progress import say
+from pvvae.run.run import RunConfig
+from pvvae.run.scored import TEST, reported
 from pvvae.toy.tracking import ball_scores, summarise_scores
 
 # --- Steps to a target FVD
@@ -57,7 +63,7 @@ def steps_to_fvd(lines: Sequence[Mapping[str, Any]], target: float) -> str:
         lines: the ``held_out`` lines of metrics.jsonl, in order.
         target: the FVD to reach.
     """
-    looks = [line for line in lines if line["step"] > 0 and "fvd" in line]
+    looks = [line for line in map(reported, lines) if line["step"] > 0 and "fvd" in line]
     if not looks:
         return f"gFVD {target:g}: FVD was never measured"
     ends = [_first(looks, key, target) for key in (LOW, "fvd", HIGH)]
@@ -93,7 +99,8 @@ class SampleFVDConfig:
     """Number of generated samples, and of real clips, that are scored at each validation; 0 turns
     this off."""
     real: str | None = None
-    """Shards of the clips that the latents were made of."""
+    """Shards of the clips that the latents were made of, or of held-out clips, whose validation and
+    test videos are then scored apart."""
     random_start: bool | None = None
     """Whether each real clip starts at a seeded random frame of its video, like the denoiser's
     training clips; null takes the first clip of each video."""
@@ -220,20 +227,28 @@ class SampleFVD:
     """Scores samples during training, with the same noise and real clips at any process count."""
 
     def __init__(
-        self, config: SampleFVDConfig, latents: LatentSource, *, seed: int, sp_size: int
+        self,
+        config: SampleFVDConfig,
+        latents: LatentSource,
+        *,
+        seed: int,
+        sp_size: int,
+        run: RunConfig | None = None,
     ) -> None:
         """Measure the real clips and their reconstructions; a collective call.
+
+        The config of the ``run`` decides which real clips are scored; without it, all are.
 
         Raises:
             ConfigError: if VAE or clips are missing, or too short for I3D.
         """
         self._config, self._latents, self._seed = config, latents.scale, seed
-        self._blocks, self._sp_size = -(-config.num // config.batch), sp_size
+        self._sp_size, self._asked = sp_size, config.num
         self._stride, self._fps = latents.rate
         self._windows = latents.windows
-        vae = open_vae(config.vae or latents.vae)
+        vae = open_vae(source := config.vae or latents.vae)
         check_decoder(vae, latents.scale, key="early.vae", name=str(config.vae))
-        self._backbone = vae.to(distributed.device()).backbone
+        self._backbone = like_latents(vae.to(distributed.device()), source, latents)
         self._seen = 0
         if config.known is not None:
             groups = latents.scale.shape[1]
@@ -243,7 +258,26 @@ class SampleFVD:
             self._videos = FVD(device=str(distributed.device()), side=config.fvd_side or SIDE)
             folder = None if config.real_features is None else Path(config.real_features)
             self._kept = KnownFeatures(self._videos, folder=folder, device=distributed.device())
-        clips = self._real_clips()
+        assert config.real is not None
+        index, division = ShardIndex.open(config.real, cut=True), None
+        # Samples from noise may be compared with the training clips, as the paper's are.
+        if run is not None and (config.known or not trains_on_any(run, index)):
+            division = for_training(run, "early.real", index)
+        if run is not None and division is not None:
+            division.keep(Path(run.run))
+        sides = [] if division is None or division.is_whole else division.sides
+        self._test: SampleFVD | None = None
+        if sides[1:]:
+            test = copy(self)  # which shares the networks
+            test._config = replace(config, shown=0)
+            test._measure_real(test._real_clips(index, sides[1:]))
+            self._test = test
+        self._measure_real(self._real_clips(index, sides[:1]))
+
+    def _measure_real(self, clips: HeldOutClips) -> None:
+        """Measure the clips with which as many samples are compared; a collective call."""
+        self._config = config = replace(self._config, num=len(clips))
+        self._blocks, seed, sp_size = -(-config.num // config.batch), self._seed, self._sp_size
         frames, height, width, _ = clips.shape
         is_lawful = frames > 1 and height == width and self._stride == 1
         self._shows_balls = clips.index.holds_balls and is_lawful
@@ -288,7 +322,7 @@ class SampleFVD:
         With ``target`` also ``fvd_low`` and ``fvd_high``, and with ``known`` ``motion_explained``
         and ``displacement_explained``. ``motion`` adds ``motion_distance`` and ``tracks`` adds
         ``track_distance``, each with its floor. Bouncing balls get their exact scores, beside
-        ``real_...`` and ``reconstruction_...``.
+        ``real_...`` and ``reconstruction_...``. The scores against test clips begin with ``test_``.
 
         Args:
             denoiser: returns the velocity.
@@ -297,25 +331,42 @@ class SampleFVD:
             step: the training step, for the video's name.
             encoder: the text encoder, if any. Each sample gets the caption of its real clip.
         """
-        made = map_over_sp_groups(
-            self._blocks,
-            lambda block: self._sample(denoiser, classes, block, encoder),
-            sp_size=self._sp_size,
-        )
+        made = self._samples(denoiser, classes, encoder)
         if distributed.is_main() and self._config.shown:
             sheet = contact_sheet([clip for shown, _, _ in made for clip in shown.numpy()])
             write_video(folder / "samples" / f"step_{step:08d}.mp4", sheet, fps=SAMPLE_FPS)
-        generated = _Measured.joined([measured for _, measured, _ in made])
-        values = generated.exact() | generated.distances(self._real) | self._baselines
-        values |= self._plugins.logged(generated.plugins + self._control_rows, run=folder)
-        if self._config.target is not None:
-            values |= self._interval(values["fvd"], torch.cat(generated.i3d))
+        values = self._scores(made, folder)
         if self._shows_balls:
             say(
                 f"validation at step {step:,}: the samples' path error is "
                 f"{values['path_error']:.2f} pixels, their roundness is {values['roundness']:.2f}, "
                 f"and {values['good_clips']:.0%} of them are good"
             )
+        if (test := self._test) is None:
+            return values
+        if self._seen or encoder is not None or test._config.num != self._config.num:
+            made = test._samples(denoiser, classes, encoder)
+        return values | {TEST + name: value for name, value in test._scores(made, folder).items()}
+
+    def _samples(
+        self, denoiser: Callable[..., Tensor], classes: int, encoder: TextEncoder | None
+    ) -> list[tuple[Tensor, _Measured, Tensor]]:
+        return map_over_sp_groups(
+            self._blocks,
+            lambda block: self._sample(denoiser, classes, block, encoder),
+            sp_size=self._sp_size,
+        )
+
+    def _scores(
+        self, made: Sequence[tuple[Tensor, _Measured, Tensor]], folder: Path
+    ) -> dict[str, float]:
+        generated = _Measured.joined([measured for _, measured, _ in made])
+        values = generated.exact() | generated.distances(self._real) | self._baselines
+        values |= self._plugins.logged(generated.plugins + self._control_rows, run=folder)
+        if self._config.num < self._asked:
+            values["samples"] = self._config.num
+        if self._config.target is not None:
+            values |= self._interval(values["fvd"], torch.cat(generated.i3d))
         sums = torch.cat([errors for _, _, errors in made]).sum(dim=0).tolist()
         shares = zip(("motion_explained", "displacement_explained"), sums, strict=True)
         return values | {name: 1 - error / length for name, (error, length) in shares if length}
@@ -326,13 +377,12 @@ class SampleFVD:
         found = jackknife_interval(fvd, frechet_distance, real, generated, seed=self._seed)
         return {} if found is None else {LOW: max(found[0], 0.0), HIGH: found[1]}
 
-    def _real_clips(self) -> HeldOutClips:
-        """Clips of the shape that the VAE decodes, as many as there will be samples."""
+    def _real_clips(self, index: ShardIndex, sides: Sequence[Sequence[int]]) -> HeldOutClips:
+        """Clips of the shape that the VAE decodes: ``num``, or all of a side that has fewer."""
         _, groups, height, width = self._latents.shape
         stride = self._backbone.stride
-        assert self._config.real is not None
         clips = held_out_clips(
-            self._config.real,
+            index,
             frames=1 + (groups - 1) * stride.time,
             height=height * stride.space,
             width=width * stride.space,
@@ -342,11 +392,13 @@ class SampleFVD:
             partly=True,
             seed=self._seed if self._config.random_start else None,
             windows=self._windows if self._config.random_start else "first",
+            sides=sides,
         )
-        if len(clips) < self._config.num:
+        if len(clips) < (2 if sides else self._config.num):
+            which = " among its validation or test videos" if sides else ""
             raise ConfigError(
-                f"early.real: {self._config.real} has {len(clips)} clips, early.num asks for "
-                f"{self._config.num}"
+                f"early.real: {self._config.real} has {len(clips)} clips{which}, "
+                f"early.num asks for {self._config.num}"
             )
         return clips
 

@@ -15,7 +15,7 @@ from torch.utils.checkpoint import checkpoint
 
 from arch.interface import BackboneConfig
 from pvvae import config as codec
-from pvvae.autoencoder.autoencoder import TILE_CELLS
+from pvvae.autoencoder.tiling import TILE_CELLS
 from pvvae.diffusers.config import PipelineAttributes, PipelineConfig, completed
 from pvvae.diffusers.loading import PublishedModel
 from pvvae.errors import ConfigError

@@ -44,6 +44,7 @@ class DenoiserPV(ModelMixin, ConfigMixin):  # type: ignore[misc]
         class_clips: Sequence[int] = (),
         history_groups: Sequence[int] | None = None,
         text: dict[str, Any] | None = None,
+        tile: int | str | None = None,
     ) -> None:
         """Build the network from the entries of its ``config.json`` (:class:`GeneratorFacts`)."""
         super().__init__()

@@ -17,6 +17,7 @@ from pvvae.config.reading import expected_form
 from pvvae.data.held_out import turns
 from pvvae.data.prepare.clip_files import clip_length, find_clip_files, iterate_clip
 from pvvae.data.prepare.sources import Source
+from pvvae.data.scored_clips import Clips
 from pvvae.data.shards.decoding import read_clip, timed_frames
 from pvvae.data.shards.foreign import class_numbers
 from pvvae.data.shards.index import ShardIndex
@@ -190,6 +191,10 @@ class Candidates(ABC):
     a video as it was recorded is enlarged, as the protocols do to UCF101, from 240 rows to 256."""
     rounds: Sequence[int]
     """Number of clips of the same video before each clip."""
+    stored: Clips
+    """The shards or the files."""
+    origins: Sequence[int]
+    """The number of the sample or file in ``stored`` that each clip is from."""
     holds_balls = False
     """Whether they are the clips of ``toy:balls``."""
 
@@ -246,6 +251,7 @@ class ClipFiles(Candidates):
     def __init__(self, files: Sequence[Source]) -> None:
         """``files``, sorted by name, with labels or without."""
         self._files = files
+        self.stored, self.origins = [file.path for file in files], range(len(files))
         self.resized = False
         self.ids = self.sources = [file.name for file in files]
         labels = [file.label for file in files]
@@ -283,6 +289,7 @@ class ShardClips(Candidates):
     def __init__(self, index: ShardIndex) -> None:
         """All samples of an index."""
         self._index = index
+        self.stored, self.origins = index, range(len(index))
         self.resized, self.holds_balls = True, index.holds_balls
         sources = index.column("source")
         starts = index.column("start").tolist()
@@ -330,6 +337,7 @@ class WindowClips(Candidates):
         self._whole, self._places, self._starts = whole, places, starts
         self.resized, self.classes = whole.resized, whole.classes
         self.holds_balls = whole.holds_balls
+        self.stored, self.origins = whole.stored, [whole.origins[i] for i in places]
         self.ids = [f"{whole.ids[i]}+{start}" for i, start in zip(places, starts, strict=True)]
         self.sources = [whole.sources[i] for i in places]
         self.labels = [whole.labels[i] for i in places]

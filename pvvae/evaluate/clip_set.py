@@ -8,7 +8,7 @@ An unusable clip is listed as skipped, and the next one drawn takes its place. O
 whether a clip is usable, so all clips are read once before the first is measured.
 """
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Set
 from contextlib import closing
 from dataclasses import asdict, dataclass, replace
 from functools import partial
@@ -73,7 +73,7 @@ class Chosen:
 
 
 def survey(
-    candidates: Candidates, draw: ClipDraw, *, workers: int
+    candidates: Candidates, draw: ClipDraw, *, workers: int, among: Set[int] | None = None
 ) -> tuple[tuple[Chosen, ...], tuple[Reject, ...]]:
     """The first ``num`` usable clips of the draw, and those that were skipped on the way.
 
@@ -85,6 +85,7 @@ def survey(
     order = list(range(len(candidates)))
     if draw.num is not None:
         order = candidates.drawn(draw.seed, anywhere=draw.random_start)
+    order = [place for place in order if among is None or candidates.origins[place] in among]
     wanted = len(order) if draw.num is None else min(draw.num, len(order))
     chosen: list[Chosen] = []
     skipped: list[Reject] = []
@@ -280,6 +281,7 @@ def evaluation_clips(
     fps: float | None = None,
     windows: Windows = "all",
     camera_motion: float = 0.0,
+    among: Set[int] | None = None,
 ) -> EvaluationClips:
     """``num`` clips drawn by ``seed``, fewer if there are no more; a collective call.
 
@@ -297,6 +299,7 @@ def evaluation_clips(
         fps: frames a second, in place of the stride.
         windows: whether stored videos give all their clips if there are fewer than ``num``.
         camera_motion: see :class:`ClipDraw`.
+        among: the numbers of the samples or files to draw from; None is all.
 
     Raises:
         ConfigError: if there is nothing that can be used, or ``manifest`` is of other clips.
@@ -320,11 +323,12 @@ def evaluation_clips(
         if known is not None:
             draw, chosen, skipped = known
             candidates = cut() if draw.windows == "all" else candidates
-            _check_there(candidates, chosen, manifest)
+            _check_there(candidates, chosen, manifest, among)
             return EvaluationClips(draw, candidates, chosen, skipped)
-    if windows == "all" and num is not None and len(candidates) < num:
+    if windows == "all" and num is not None and len(among or candidates) < num:
         draw, candidates = replace(draw, windows="all"), cut()
-    clips = EvaluationClips(draw, candidates, *survey(candidates, draw, workers=workers))
+    found = survey(candidates, draw, workers=workers, among=among)
+    clips = EvaluationClips(draw, candidates, *found)
     _tell(clips)
     if manifest is not None:
         write_manifest(manifest, clips)
@@ -370,10 +374,18 @@ def _read_manifest(
     return draw, chosen, skipped
 
 
-def _check_there(candidates: Candidates, chosen: tuple[Chosen, ...], path: Path) -> None:
+def _check_there(
+    candidates: Candidates, chosen: tuple[Chosen, ...], path: Path, among: Set[int] | None
+) -> None:
     missing = {clip.id for clip in chosen}.difference(candidates.ids)
     if missing:
         raise ConfigError(f"{path}: lists {min(missing)}, which is not among the clips")
+    origins = dict(zip(candidates.ids, candidates.origins, strict=True))
+    if among and (others := [clip.id for clip in chosen if origins[clip.id] not in among]):
+        raise ConfigError(
+            f"{path}: lists {others[0]}, which was trained on or is on the other side of the "
+            "validation and test videos; delete this file, or set score_on=all"
+        )
 
 
 def _tell(clips: EvaluationClips) -> None:

@@ -23,7 +23,7 @@ from pvvae.metrics.fvd import FVD, KnownFeatures
 from pvvae.metrics.intervals import mean_interval
 from pvvae.metrics.motion import flow_errors, future_flow, motion_explained, pooled_ratio
 from pvvae.metrics.per_frame import to_unit
-from pvvae.metrics.pixel_errors import frame_psnr, prediction_error
+from pvvae.metrics.pixel_errors import clip_psnrs, prediction_error
 from pvvae.metrics.plugin_scorer import REAL, PluginScorer
 from pvvae.metrics.results import Value
 from pvvae.metrics.tracks import track_errors, true_tracks
@@ -87,17 +87,26 @@ class Scorer:
     """Scores each continuation and its controls, and aggregates the scores over clips."""
 
     def __init__(
-        self, videos: FVD, judges: Judges, plugins: PluginScorer, *, seen: int, cache: Path | None
+        self,
+        videos: FVD,
+        judges: Judges,
+        plugins: PluginScorer,
+        *,
+        seen: int,
+        cache: Path | None,
+        psnr_frames: str = "nontrivial",
     ) -> None:
         """``cache`` is the folder for the features of ``SHARED``."""
         self._videos, self._judges, self._seen, self._cache = videos, judges, seen, cache
-        self._plugins = plugins
+        self._plugins, self._psnr_frames = plugins, psnr_frames
         self._cached = KnownFeatures(videos, folder=cache, device=distributed.device())
 
     def rows(self, clips: Mapping[str, Tensor]) -> list[ItemRow]:
         """Measurements, named ``kind/what``, of each clip in batches (B, 3, T, H, W) by kind."""
         real = to_unit(clips["real"])
-        columns = {"psnr": frame_psnr(to_unit(clips["reconstruction"]), real).mean(1)}
+        columns = {
+            "psnr": clip_psnrs(to_unit(clips["reconstruction"]), real, frames=self._psnr_frames)
+        }
         columns["step_zero"] = torch.ones(len(real))  # marks rows that follow STEP_ZERO
         flows, tracks = {}, true_tracks(to_uint8(clips["real"]), seen=self._seen)
         for kind in ("real", *PREFIXES):

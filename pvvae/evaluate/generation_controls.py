@@ -9,6 +9,7 @@ from torch import Tensor
 from arch.interface import PeerConfig
 from pvvae import config as codec
 from pvvae import distributed
+from pvvae.autoencoder.tiling import with_tile_key
 from pvvae.data.clip_shape import latent_grid
 from pvvae.data.video.pixels import to_pixels, to_uint8
 from pvvae.denoiser.generator import open_generator
@@ -54,8 +55,10 @@ class Controls:
         device, generator = distributed.device(), open_generator(latte)
         source = codec.decode(PeerConfig, vae, "vae") if isinstance(vae, dict) else vae
         check_stored_vae(source, folder=samples)
-        backbone, scale = generator.vae(source).backbone.to(device), generator.scale
-        groups, rows, columns = latent_grid(backbone, clip=size)
+        (source, whole), scale = generator.vae_with_source(source), generator.scale
+        groups, rows, columns = latent_grid(whole.backbone, clip=size)
+        tile = generator.facts.tile_for(stored.get("tile"), (rows, columns))
+        backbone = with_tile_key(whole.to(device), source, tile, frame=size[1:]).backbone
         denoiser = untrained_denoiser(generator).to(device)
         # A sample without a class has the null label.
         numbers = {name: label for label, name in enumerate(generator.classes)}

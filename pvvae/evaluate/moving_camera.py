@@ -1,7 +1,9 @@
 """Adding a synthetic pan or zoom to the held-out clips of an evaluation."""
 
 import math
+from collections.abc import Sequence
 from dataclasses import dataclass, replace
+from pathlib import Path
 from typing import Annotated, Any
 
 import numpy as np
@@ -10,12 +12,15 @@ from arch.ranges import Range, Several, Share, Weight
 from pvvae import seeding
 from pvvae.data.held_out import CroppedClips, HeldOutClips, held_out_clips
 from pvvae.data.random_crops import RandomCrops
+from pvvae.data.scored_clips import Division, for_evaluation
+from pvvae.data.shards.index import ShardIndex
 from pvvae.data.shards.samples import Sample
 from pvvae.data.video.crops import Crop, write_between
 from pvvae.data.video.video import Frames
 from pvvae.errors import ConfigError
 from pvvae.run.progress import say
 from pvvae.run.run import RunConfig
+from pvvae.run.scored import scored_clips
 
 PAN_SCALE = 0.75
 """Side of the crop, relative to the largest that fits; the rest is room to move."""
@@ -103,22 +108,36 @@ class MovingCameraConfig(RunConfig):
 
     @property
     def camera_protocol(self) -> dict[str, Any]:
-        """The camera motion, for results.json; empty without any."""
+        """The camera motion, and any part of the folder that was scored, for results.json."""
+        found: dict[str, Any] = {"pan_speed": self.pan_speed} if self.pan_speed else {}
         if self.camera_motion:
-            return {"camera_motion": {"share": self.camera_motion, "min_scale": self.min_scale}}
-        return {"pan_speed": self.pan_speed} if self.pan_speed else {}
+            found["camera_motion"] = {"share": self.camera_motion, "min_scale": self.min_scale}
+        kept = scored_clips(Path(self.run)).get("clips")
+        if kept and not (division := Division(**kept)).is_whole:
+            found["videos"] = f"{division.scored}, {len(division.sides[0])} of {division.count}"
+        return found
 
     def open_clips(
-        self, size: tuple[int, int, int], *, stride: int = 1, fps: float | None = None
+        self,
+        size: tuple[int, int, int],
+        *,
+        models: Sequence[object],
+        stride: int = 1,
+        fps: float | None = None,
     ) -> HeldOutClips:
-        """The ``num`` clips of ``size`` (frames, height, width).
+        """The ``num`` clips of ``size`` (frames, height, width) on which ``models`` are scored.
+
+        There are fewer if the test videos, which are only a part of the folder, have no more.
 
         Raises:
             ConfigError: if the folder has fewer.
         """
         frames, height, width = size
+        index = ShardIndex.open(self.clips)
+        division = for_evaluation(self, "clips", self.clips, index, models=models)
+        sides = [] if division is None or division.is_whole else division.sides
         clips = held_out_clips(
-            self.clips,
+            index,
             frames=frames,
             height=height,
             width=width,
@@ -127,12 +146,17 @@ class MovingCameraConfig(RunConfig):
             fps=fps,
             seed=0,  # from anywhere in each video, and the same for every run
             windows="all",
+            sides=sides,
         )
-        if len(clips) < self.num:
+        if division:
+            division.keep(Path(self.run))
+        if len(clips) < (2 if sides else self.num):
             raise ConfigError(
                 f"clips: {self.clips} has {len(clips)} clips, num asks for {self.num}; set "
                 f"num={len(clips)} or fewer"
             )
+        if len(clips) < self.num:
+            say(f"{self.clips}: {self.num} clips were asked for, {len(clips)} can be used")
         if self.pan_speed:
             return PannedCrops(clips, speed=self.pan_speed, seed=0)
         if not self.camera_motion:

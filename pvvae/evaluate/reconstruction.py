@@ -3,6 +3,7 @@
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
+from statistics import fmean
 from typing import Any
 
 import torch
@@ -16,16 +17,20 @@ from pvvae.evaluate.judges import Judges
 from pvvae.evaluate.judges import distance as judged_distance
 from pvvae.metrics.fvd import FVD, KnownFeatures, VideoDistance
 from pvvae.metrics.i3d import MIN_FRAMES, SIDE
+from pvvae.metrics.intervals import mean_interval
 from pvvae.metrics.latent_statistics import LatentDistance
 from pvvae.metrics.lpips import LPIPS
 from pvvae.metrics.motion import pooled_ratio
 from pvvae.metrics.per_frame import Curve, PerFrame, to_unit
 from pvvae.metrics.pixel_errors import (
+    counted_means,
     flat_frames,
     frame_psnr,
     frame_ssim,
     prediction_error,
-    with_inflation,
+    psnr_protocol,
+    trivial_frames,
+    without_trivial,
 )
 from pvvae.metrics.plugin_scorer import REAL, PluginScorer
 from pvvae.metrics.results import FRAME_PROTOCOL, PREDICTION_PROTOCOL, Value
@@ -256,6 +261,7 @@ def summarise(
     fvd_frames: str,
     seed: int,
     fvd_side: int = SIDE,
+    psnr_frames: str = "nontrivial",
 ) -> Summary:
     """Metrics with intervals over clips, their protocol, and what else a report shows.
 
@@ -266,6 +272,7 @@ def summarise(
         fvd_frames: see :class:`FVD`.
         seed: seed of the confidence intervals and the noise floor.
         fvd_side: as it was for the :class:`ReconstructionScorer`.
+        psnr_frames: see :class:`RunConfig`.
     """
     metrics: dict[str, Value] = {}
     curves: dict[str, Curve] = {}
@@ -286,8 +293,6 @@ def summarise(
     for control in (UNTRAINED, PCA):
         if all(f"{FEATURES}{control}" in row for row in rows):
             metrics |= _of_control(control, rows, rfvd(control), seed=seed)
-    for name in ("psnr", f"{PCA}_psnr", f"{UNTRAINED}_psnr"):
-        metrics |= with_inflation(metrics, name, rows, seed=seed, key=name)
     facts: dict[str, Any] = {
         "curves": {name: curve.frames for name, curve in curves.items()},
         "flicker": {name: _flicker(curve) for name, curve in curves.items()},
@@ -305,6 +310,9 @@ def summarise(
         **FRAME_PROTOCOL,
         "fvd": FVD(frames=fvd_frames, side=fvd_side).protocol(),
     }
+    if psnr_frames != "all":
+        metrics |= _without_trivial(metrics, rows, seed=seed)
+        protocol["psnr"] = psnr_protocol(rows)
     if distance is not None:
         protocol["fvd"] = distance.protocol
     if INNER in rows[0]:
@@ -322,6 +330,24 @@ def summarise(
         facts["latent_distance"] = _latent_distance(latents)
         protocol["latent_distance"] = {"clips": len(latents), "scale": "each channel's deviation"}
     return Summary(metrics=metrics, protocol=protocol, facts=facts)
+
+
+def _without_trivial(
+    metrics: Mapping[str, Value], rows: Sequence[ItemRow], *, seed: int
+) -> dict[str, Value]:
+    """Those of the PSNRs that change when flat or exact frames are left out."""
+    found: dict[str, Value] = {}
+    for name in ("psnr", f"{PCA}_psnr", f"{UNTRAINED}_psnr"):
+        found |= without_trivial(metrics, name, rows, seed=seed, key=name)
+    if found and "psnr_over_pca" in metrics:
+        both = (torch.maximum(row["psnr"], row["pca_psnr"])[0] for row in rows)
+        trivial = [trivial_frames(one, row["flat"]) for one, row in zip(both, rows, strict=True)]
+        gains = counted_means([(row["psnr"] - row["pca_psnr"])[0] for row in rows], trivial)
+        found["psnr_over_pca"] = Value(value=fmean(gains), interval=mean_interval(gains, seed=seed))
+    seen, key = int(rows[0].get("observed", 0)), f"{PREDICTION}psnr"
+    for name, part in (("psnr_observed", slice(seen)), ("psnr_predicted", slice(seen, None))):
+        found |= without_trivial(metrics, name, rows, seed=seed, key=key, frames=part)
+    return found
 
 
 def _against_baselines(rows: Sequence[ItemRow], *, seed: int) -> dict[str, Value]:
@@ -359,9 +385,6 @@ def _predictions(rows: Sequence[ItemRow], *, seed: int) -> dict[str, Value]:
     for name in FRAMES:
         values = _predicted(rows, name).values(name, seed=seed)
         found |= {key: value for key, value in values.items() if key != name}
-    seen = int(rows[0]["observed"])
-    for name, part in (("psnr_observed", slice(seen)), ("psnr_predicted", slice(seen, None))):
-        found |= with_inflation(found, name, rows, seed=seed, key=f"{PREDICTION}psnr", frames=part)
     for name in ("predicted", "repeated"):
         errors = [row[f"{ERROR}{name}"].reshape(1, 1) for row in rows]
         found |= _measured(errors).values(f"{name}_mse", seed=seed)

@@ -1,6 +1,6 @@
 """What evaluation stages share: their base configs, and writing results."""
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any, Literal
@@ -8,9 +8,11 @@ from typing import Any, Literal
 from arch.ranges import Several, Share, Workers
 from pvvae import distributed
 from pvvae.data.clip_shape import FrameSize
+from pvvae.data.scored_clips import for_evaluation
 from pvvae.data.video.crops import ENLARGEMENT
 from pvvae.data.windows import Windows
 from pvvae.errors import ConfigError
+from pvvae.evaluate.candidates import open_candidates
 from pvvae.evaluate.clip_set import MANIFEST, EvaluationClips, evaluation_clips
 from pvvae.evaluate.moving_camera import (
     with_room,
@@ -49,12 +51,18 @@ class DrawingConfig(FrameSize, RunConfig):
         frame_stride: int = 1,
         random_start: bool = False,
         fps: float | None = None,
+        key: str = "clips",
+        models: Sequence[object] = (),
     ) -> EvaluationClips:
         """Draw clips from ``where``; a collective call, see :func:`evaluation_clips`.
+
+        ``key`` names them, and ``models`` are scored on them; see :func:`for_evaluation`.
 
         Raises:
             ConfigError: if they cannot be had, or are not those of the manifest.
         """
+        candidates = open_candidates(where)
+        division = for_evaluation(self, key, where, candidates.stored, models=models)
         clips = evaluation_clips(
             where,
             frames=frames,
@@ -69,7 +77,11 @@ class DrawingConfig(FrameSize, RunConfig):
             fps=fps,
             windows=self.windows,
             camera_motion=self.added_camera_motion or 0.0,
+            candidates=candidates,
+            among=set(division.sides[0]) if division else None,
         )
+        if division:
+            division.keep(Path(self.run))
         least = with_room(self.height, self.width)
         if self.added_camera_motion and (small := clips.smaller_than(*least)):
             say(

@@ -9,6 +9,7 @@ from pvvae.metrics.results import FILE, counted_label
 from pvvae.metrics.score_catalog import PLUGIN_PREFIX, SCORES, ScoreEntry, formatted
 from pvvae.metrics.still_samples import stillness
 from pvvae.run.folder import is_in_overfitting_test, read_metrics
+from pvvae.run.scored import reported
 
 LEAST_MOTION = 0.15
 """The motion or displacement explained below which a VAE hardly predicts motion. Ours: one that
@@ -20,7 +21,8 @@ def verdict(lines: Sequence[Mapping[str, Any]]) -> str:
 
     ``lines`` are those of metrics.jsonl. The result is empty until a later step is validated.
     """
-    scored = [x for x in lines if x["kind"] == "held_out" and isinstance(x.get("psnr"), float)]
+    held_out = (reported(line) for line in lines if line["kind"] == "held_out")
+    scored = [line for line in held_out if isinstance(line.get("psnr"), float)]
     if not scored or scored[-1]["step"] == 0:
         return ""
     first, last = scored[0], scored[-1]
@@ -33,11 +35,7 @@ def verdict(lines: Sequence[Mapping[str, Any]]) -> str:
         for name, psnr in references.items()
         if isinstance(psnr, float)
     ]
-    rest = last.get("psnr_nontrivial")
-    without = f"; it is {rest:.2f} dB without flat or exact frames" if rest else ""
-    return (
-        f"held-out PSNR is {last['psnr']:.2f} dB, {' and '.join(gains)}{without}" if gains else ""
-    )
+    return f"held-out PSNR is {last['psnr']:.2f} dB, {' and '.join(gains)}" if gains else ""
 
 
 def _relation(gain: float) -> str:
@@ -115,7 +113,7 @@ def _training(lines: Sequence[Line]) -> str:
     steps = _count(lines[-1]["step"], "step")
     if against_baselines := verdict(lines):
         return f"{steps}; {against_baselines}"
-    flow = [line for line in lines if line["kind"] == "held_out" and "flow" in line]
+    flow = [reported(line) for line in lines if line["kind"] == "held_out" and "flow" in line]
     if len(flow) < 2:  # no held-out clips
         return steps
     first, last = flow[0], flow[-1]

@@ -13,7 +13,7 @@ from torch import Tensor
 from pvvae.errors import ConfigError
 from pvvae.metrics.intervals import mean_interval
 from pvvae.metrics.per_frame import check_pair
-from pvvae.metrics.results import Value
+from pvvae.metrics.results import FRAME_PROTOCOL, Value
 
 # --- Peak signal-to-noise ratio
 
@@ -22,10 +22,8 @@ _LEAST_ERROR = 1e-10
 FLAT = 2.0
 """Mean distance in levels from a frame's median colour, below which it is flat. Ours: it allows for
 a codec's noise or a small logo."""
-LEAST_INFLATION = 0.1
-"""Decibels that flat or exact frames must add to a PSNR to be mentioned. Ours."""
-NONTRIVIAL = "_nontrivial"
-"""Ends the name of a PSNR without flat or exact frames."""
+EXACT = 99.99
+"""The decibels of a frame that is identical on both sides."""
 
 
 def frame_psnr(recon: Tensor, x: Tensor) -> Tensor:
@@ -52,31 +50,31 @@ def flat_frames(clip: NDArray[np.uint8]) -> Tensor:
     return (levels - levels.median(dim=1, keepdim=True).values).abs().mean(dim=1).amax(1) < FLAT
 
 
-def inflation(psnrs: Sequence[Tensor], flat: Sequence[Tensor], *, seed: int = 0) -> Value | None:
-    """The PSNR without flat or exact frames, with a note that says so; None if they add little.
+def trivial_frames(psnrs: Tensor, flat: Tensor) -> Tensor:
+    """(T,) whether a PSNR leaves each frame out: it is flat, or identical on both sides."""
+    return flat.cpu() | (psnrs.cpu() >= EXACT)
 
-    Args:
-        psnrs: the per-frame PSNRs (T,) of each clip.
-        flat: :func:`flat_frames` of each clip's source.
-        seed: the seed of the interval.
+
+def counted_means(values: Sequence[Tensor], trivial: Sequence[Tensor]) -> list[float]:
+    """The mean of each clip's values (T,) without its ``trivial`` frames.
+
+    A clip that has no other frame is left out. If no clip has any, all frames count.
     """
-    clips = [one.cpu() for one in psnrs]
-    kept = [one[~skip.cpu() & (one < 99.99)] for one, skip in zip(clips, flat, strict=True)]
-    frames, means = sum(map(len, clips)), [float(one.mean()) for one in kept if len(one)]
-    if not means:
-        return Value(value=None, note="every frame is black, flat or exact, which inflates PSNR")
-    psnr = fmean(means)
-    if fmean(float(one.mean()) for one in clips if len(one)) - psnr < LEAST_INFLATION:
-        return None
-    return Value(
-        value=psnr,
-        interval=mean_interval(means, seed=seed),
-        note=f"black, flat or exact frames ({frames - sum(map(len, kept)):,} of {frames:,}) "
-        f"inflate the PSNR, which is {psnr:.2f} dB without them",
-    )
+    kept = [one.cpu()[~skip] for one, skip in zip(values, trivial, strict=True)]
+    return [float(one.mean()) for one in (kept if any(map(len, kept)) else values) if len(one)]
 
 
-def with_inflation(
+def clip_psnrs(recon: Tensor, x: Tensor, *, frames: str = "nontrivial") -> Tensor:
+    """(B,) the PSNR of each clip over its nontrivial ``frames``, or over ``all`` of them."""
+    psnrs = frame_psnr(recon, x)
+    if frames == "all":
+        return psnrs.mean(1)
+    levels = rearrange((255 * x).round().byte(), "b c t h w -> b t h w c").cpu().numpy()
+    pairs = zip(psnrs, map(flat_frames, levels), strict=True)
+    return psnrs.new_tensor([counted_means([p], [trivial_frames(p, f)])[0] for p, f in pairs])
+
+
+def without_trivial(
     metrics: Mapping[str, Value],
     name: str,
     rows: Sequence[Mapping[str, Tensor]],
@@ -85,17 +83,29 @@ def with_inflation(
     key: str = "psnr",
     frames: slice = np.s_[:],
 ) -> dict[str, Value]:
-    """If flat or exact frames inflate the PSNR ``name``, return it with a note, and without them.
+    """The PSNR ``name`` without flat or exact frames, if it has any, with a note on their number.
 
-    Each row has a clip's PSNRs (1, T) under ``key``. Rows of earlier releases lack ``flat`` (T,).
+    Each row has a clip's PSNRs (1, T) under ``key``, and :func:`flat_frames` under ``flat``.
     """
-    if name not in metrics or not all("flat" in row for row in rows):
+    if name not in metrics:
         return {}
-    psnrs, flat = [row[key][0, frames] for row in rows], [row["flat"][frames] for row in rows]
-    if (found := inflation(psnrs, flat, seed=seed)) is None:
-        return {}
-    rest = {} if found.value is None else {name + NONTRIVIAL: replace(found, note=None)}
-    return {name: replace(metrics[name], note=found.note), **rest}
+    psnrs = [row[key][0, frames] for row in rows]
+    pairs = zip(psnrs, rows, strict=True)
+    trivial = [trivial_frames(one, row["flat"][frames]) for one, row in pairs]
+    count, total = sum(int(one.sum()) for one in trivial), sum(map(len, trivial))
+    if count in (0, total):
+        note = "every frame is black, flat or exact, which inflates PSNR"
+        return {name: replace(metrics[name], note=note)} if count else {}
+    means = counted_means(psnrs, trivial)
+    note = f"the PSNR leaves out black, flat or exact frames ({count:,} of {total:,})"
+    return {name: Value(value=fmean(means), interval=mean_interval(means, seed=seed), note=note)}
+
+
+def psnr_protocol(rows: Sequence[Mapping[str, Tensor]]) -> dict[str, str]:
+    """The protocol of a PSNR from :func:`without_trivial`; the usual one without flat frames."""
+    flat = torch.cat([row["flat"] for row in rows])
+    own = {"frames": "all but flat or exact ones"} if flat.any() and not flat.all() else {}
+    return {**FRAME_PROTOCOL["psnr"], **own}
 
 
 # --- Structural similarity

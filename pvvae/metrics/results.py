@@ -152,7 +152,20 @@ def counted_label(name: str, label: str, results: Mapping[str, Any]) -> str:
 
     ``results`` is the content of the results.json that has the score.
     """
+    return with_count(label, fvd_clips(results) if is_fvd(name) else None)
+
+
+def is_fvd(name: str) -> bool:
+    """Whether a metric is an FVD, such as ``rfvd``, ``frozen_fvd`` or ``fvd_floor``."""
+    return not {"fvd", "rfvd", "tfvd"}.isdisjoint(name.split("_"))
+
+
+def fvd_clips(results: Mapping[str, Any]) -> int | None:
+    """The clips on the smaller side of the FVDs in a results.json, if it has any."""
     facts = results.get("protocol", {}).get("fvd") or {}
-    fewest = min(facts.get(key) or FVD_FEATURES for key in ("num_real", "num_generated"))
-    is_few = name in ("fvd", "rfvd", "tfvd") and fewest < FVD_FEATURES
-    return f"{label} of {fewest} clips" if is_few else label
+    return min(filter(None, map(facts.get, ("num_real", "num_generated"))), default=None)
+
+
+def with_count(label: str, clips: int | None) -> str:
+    """An FVD's label, with the number of its clips if they are few."""
+    return f"{label} of {clips} clips" if clips and clips < FVD_FEATURES else label

@@ -20,7 +20,7 @@ from PIL import Image
 from pvvae.data.video.conversion import coded_frame, tag_colours
 from pvvae.data.video.encoders import CRF, REPEATABLE
 from pvvae.data.video.video import Frames
-from pvvae.metrics.pixel_errors import flat_frames, inflation
+from pvvae.metrics.pixel_errors import counted_means, flat_frames, trivial_frames
 
 # --- Embedded videos and images
 
@@ -138,11 +138,9 @@ def clip_psnr(clip: Frames, target: Frames) -> float:
 
 
 def psnr_caption(clip: Frames, target: Frames) -> str:
-    """A clip's PSNR in words, also without the flat or exact frames that inflate it."""
-    each = _psnrs(clip, target)
-    rest = inflation([torch.from_numpy(each)], [flat_frames(target)])
-    without = f" ({rest.value:.1f} without flat or exact frames)" if rest and rest.value else ""
-    return f"{each.mean():z.1f} dB{without}"
+    """A clip's PSNR in words, without the flat or exact frames that would inflate it."""
+    each = torch.from_numpy(_psnrs(clip, target))
+    return f"{counted_means([each], [trivial_frames(each, flat_frames(target))])[0]:z.1f} dB"
 
 
 def _psnrs(clip: Frames, target: Frames) -> np.ndarray:

@@ -10,7 +10,7 @@ where the VAE is. The folder of a diffusers pipeline holds everything:
 """
 
 import json
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import partial
 from pathlib import Path
@@ -21,7 +21,7 @@ from torch import Tensor
 
 from arch.interface import DenoiserConfig, PeerConfig
 from arch.offline import hub_follows_offline, is_offline
-from arch.ranges import Count, Positive, Share
+from arch.ranges import Count, Positive, Share, TileKey
 from pvvae import config as codec
 from pvvae import formats
 from pvvae.config.reading import expected_form, parse_json, read_object
@@ -69,6 +69,12 @@ class LearnedLatents:
     """The rate at which frames were taken instead, if one was set."""
     playback_fps: Positive | None = None
     """Frames a second of the clips that were encoded; None if unknown."""
+    tile: TileKey = field(default=None, metadata={"omit_default": True})
+    """The tiles in which they were encoded; None for whole frames."""
+
+    def tile_for(self, tile: TileKey, cells: Sequence[int]) -> TileKey:
+        """A stage's key ``tile``. For latents of the learned size, ``auto`` is their own."""
+        return self.tile if tile == "auto" and tuple(cells) == self.shape[2:] else tile
 
     def __post_init__(self) -> None:
         lists = {"mean": list(self.mean), "std": list(self.std), "classes": list(self.classes)}

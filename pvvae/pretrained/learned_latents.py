@@ -13,7 +13,7 @@ from pvvae import config as codec
 from pvvae import formats
 from pvvae.config.reading import expected_form, read_object
 from pvvae.data.latents.clip_timing import rate_of_latents, rate_of_shards
-from pvvae.data.latents.metadata import LatentScale
+from pvvae.data.latents.metadata import LatentScale, tile_of_latents
 from pvvae.data.latents.shards import LatentDataset
 from pvvae.errors import ConfigError
 from pvvae.files import write_json
@@ -137,6 +137,7 @@ def _looked_up(run: Path, scale: LatentScale) -> LatentRecord:
     stride, fps = settings.get("frame_stride", 1), settings.get("fps")
     playback = fps or (rate and rate / stride)
     latents = replace(latents_of(scale), frame_stride=stride, fps=fps, playback_fps=playback)
+    latents = replace(latents, tile=tile_of_latents(maker))
     vae = settings.get("vae")
     if vae is None:
         return LatentRecord(latents=latents)

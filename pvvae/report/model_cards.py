@@ -15,6 +15,7 @@ from pvvae.report.runs.run_records import RunRecord
 from pvvae.report.tables.formats import code, code_block, markdown_escaped
 from pvvae.run.folder import runs_below
 from pvvae.run.outdated import why_outdated
+from pvvae.run.scored import reported
 
 # --- The card of a VAE
 
@@ -132,7 +133,7 @@ def _commands(records: Sequence[RunRecord]) -> list[str]:
 def _figures(record: RunRecord, step: int) -> str:
     """Tables of the evaluations beside the run, and of its last held-out values."""
     tables = [_evaluated(other) for other in _evaluations(record.folder)]
-    lines = [r for r in record.metrics if r["kind"] == "held_out" and r["step"] <= step]
+    lines = [reported(r) for r in record.metrics if r["kind"] == "held_out" and r["step"] <= step]
     values = {HELD_OUT[name]: lines[-1][name] for name in HELD_OUT if lines and name in lines[-1]}
     if values:
         rows = [f"| {s.label} | {v:.4g} {s.unit} |" for s, v in values.items() if v is not None]

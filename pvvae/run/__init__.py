@@ -5,6 +5,7 @@ decides which settings may change. ``checkpoints.py`` writes and prunes checkpoi
 ``fragments.py`` stores and ``optimizer_states.py`` thins out. ``items.py`` resumes stages without
 steps. ``completeness.py`` notices lost files, ``replaced.py`` moves replaced runs aside, and
 ``quarantine.py`` lists unusable clips. ``readers.py`` says what other runs still need.
+``scored.py`` says which held-out videos a run has scored.
 
 A stage declares its inputs with ``interface.py``, and ``declarations.py`` looks them up.
 ``fingerprints.py`` and ``data_seen.py`` hash them, ``inputs.py`` finds those that changed, and

@@ -15,7 +15,7 @@ from pvvae.run.completeness import CHECKPOINT, FINISHED, lost_file
 from pvvae.run.declarations import read_provenance
 from pvvae.run.fingerprints import INPUTS
 from pvvae.run.inputs import GENERATOR
-from pvvae.stored.steps import upgraded
+from pvvae.stored.steps import undivided, upgraded
 
 READ_BY_OTHERS: Mapping[str, tuple[type, str]] = {
     "stage": (str, "a text"),
@@ -86,6 +86,7 @@ def read_config(folder: Path, *, as_written: bool = False) -> dict[str, Any]:
     """The resolved config of a run, in today's form.
 
     ``as_written`` leaves out the keys that are newer than the run, to compare only its own.
+    Those whose defaults have changed since are always there.
 
     Raises:
         ConfigError: if ``folder`` is no run folder, or its config is damaged.
@@ -116,7 +117,7 @@ def read_config(folder: Path, *, as_written: bool = False) -> dict[str, Any]:
             continue
         if key in data and (not isinstance(value, kind) or isinstance(value, bool)):
             raise ConfigError(f"{path}: damaged: {key} must be {words}, got {quoted(value)}")
-    return data if as_written else upgraded("run_config", data)
+    return undivided(data) if as_written else upgraded("run_config", data)
 
 
 def read_metrics(folder: Path, kind: str | None = None) -> list[dict[str, Any]]:

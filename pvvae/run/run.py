@@ -16,11 +16,10 @@ import time
 from collections.abc import Collection, Iterator, Mapping
 from contextlib import suppress
 from dataclasses import asdict, dataclass
-from functools import cache
 from importlib.metadata import version
 from pathlib import Path
 from types import ModuleType
-from typing import IO, Any
+from typing import IO, Any, Literal
 
 import yaml
 
@@ -69,6 +68,7 @@ from pvvae.run.resume import (
     is_longer,
     other_data,
 )
+from pvvae.run.scored import ScoreOn
 from pvvae.run.tracking import Tracker, TrackingConfig
 from pvvae.run.trust import remember
 from pvvae.stored.runs import going_on
@@ -148,6 +148,12 @@ class RunConfig:
     accept_data: str | None = None
     """Hash that lets a run continue although its input data has changed; the error that reports the
     change prints the value to use. Separate several by commas."""
+    score_on: ScoreOn = "test"
+    """The held-out videos that are scored: ``test`` reports the test videos and makes choices on
+    the validation videos, ``validation`` is for a pilot and scores no others, and ``all`` uses
+    every clip for both, even one that was trained on."""
+    psnr_frames: Literal["nontrivial", "all"] = "nontrivial"
+    """The frames that a PSNR averages: all but flat or exact ones (nontrivial), or all."""
 
     @property
     def longest_step(self) -> float | None:
@@ -161,9 +167,6 @@ class RunConfig:
         Raises:
             ConfigError: naming the key or the folder.
         """
-
-    def check_held_out(self) -> None:
-        """Warn of problems with the held-out clips. It is called before their first score."""
 
     def inherited(self) -> dict[str, Any] | None:
         """Facts about the initial weights that the run folder has to keep, if there are any."""
@@ -191,7 +194,6 @@ class Run:
         self._unused = unused_plugins(config, self._plain)
         self._tracker: Tracker | None = None
         self._lock: IO[str] | None = None
-        self._check_held_out = cache(config.check_held_out)  # once
         check_same_config(self.folder, self._plain, config)
         if not self.finished:
             check_samples_whole(self._plain)
@@ -300,8 +302,6 @@ class Run:
         """Append one line to metrics.jsonl. Values that depend on the clock go into ``times``."""
         if not distributed.is_main():
             return
-        if kind == "held_out":
-            self._check_held_out()
         line = {"step": step, "kind": kind, **values, "times": times}
         path = self.folder / "metrics.jsonl"
         try:

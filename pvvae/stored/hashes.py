@@ -13,6 +13,7 @@ from typing import Any
 from arch.registry import file_name
 from pvvae.config.codec import defaults_of
 from pvvae.config.reading import read_object
+from pvvae.stored.steps import former_defaults
 
 # --- Keys that are left out at their default
 
@@ -46,6 +47,7 @@ def without_added_defaults(plain: Any, config: Any) -> Any:
         if original is not None and base.__module__.partition(".")[0] in OURS:
             added |= defaults_of(base).keys() - original
     defaults = defaults_of(config)
+    added -= former_defaults(plain.get("stage")).keys()  # :func:`without_later_keys` has these
     return {
         key: without_added_defaults(value, getattr(config, key, None))
         for key, value in plain.items()
@@ -87,8 +89,9 @@ behaviour. A null value is left out of the address, so runs made without the key
 
 
 def without_later_keys(plain: Mapping[str, Any]) -> dict[str, Any]:
-    """A stage's config without those of ``LATER_KEYS`` that are null."""
-    rest = dict(plain)
+    """A stage's config without those of ``LATER_KEYS`` that are null, or former defaults."""
+    former = former_defaults(plain.get("stage")).items()
+    rest = {key: value for key, value in plain.items() if (key, value) not in former}
     for key in LATER_KEYS.get(plain.get("stage", ""), ()):
         rest = _without_null(rest, key.split("."))
     return rest

@@ -15,7 +15,7 @@ from pvvae.config.layers import ABSENT, found_at
 from pvvae.config.reading import read_config_file, read_object, read_yaml_text
 from pvvae.errors import ConfigError
 from pvvae.files import write_json
-from pvvae.stored.steps import PROVENANCE
+from pvvae.stored.steps import PROVENANCE, former_defaults
 
 MIGRATED = "migrated"
 """Key in provenance.json: the settings that were migrated, by path."""
@@ -32,11 +32,27 @@ def _is_first_release(stored: Mapping[str, Any]) -> bool:
 def migrated_settings(folder: Path) -> dict[str, Any]:
     """The settings, by key path, that make this release continue an older run unchanged."""
     stored = _written(folder)
-    needed = _equivalents(stored)
+    needed, former = _equivalents(stored), former_settings(folder)
     if _is_first_release(stored) or (needed.keys() & {"class_shares", "windows"}) - stored.keys():
-        return needed
+        return needed | former
     recorded = _provenance(folder).get(MIGRATED)
-    return recorded if isinstance(recorded, dict) else {}
+    return (recorded if isinstance(recorded, dict) else {}) | former
+
+
+def former_settings(folder: Path) -> dict[str, Any]:
+    """The defaults from before 0.10.0 that a run began with; empty for a later one."""
+    stored, recorded = _written(folder), _provenance(folder).get(MIGRATED)
+    former = former_defaults(stored.get("stage"))
+    if "score_on" not in stored:
+        return {key: value for key, value in former.items() if key not in stored}
+    return {key: former[key] for key in former if isinstance(recorded, dict) and key in recorded}
+
+
+def has_former_defaults(folder: Path) -> bool:
+    """Whether a folder holds a run that began before 0.10.0; a damaged one is made again."""
+    with suppress(ConfigError):
+        return (folder / "config.yaml").is_file() and bool(former_settings(folder))
+    return False
 
 
 def migrate(folder: Path, plain: Mapping[str, Any]) -> dict[str, Any]:

@@ -19,7 +19,14 @@ type Stored = dict[str, Any]
 type Release = tuple[int, int]
 """The major and the minor version."""
 type Kind = Literal[
-    "run_config", "provenance", "data_facts", "clip_manifest", "jobs", "mirroring", "weights"
+    "run_config",
+    "outcome",
+    "provenance",
+    "data_facts",
+    "clip_manifest",
+    "jobs",
+    "mirroring",
+    "weights",
 ]
 
 PROVENANCE = "provenance.json"
@@ -32,6 +39,10 @@ PLANAR = "planar_crops"
 """Key in a run's ``data.json``: whether a VAE's run crops videos before they become RGB."""
 TRAINING_SECONDS = "training_seconds"
 """Key in the costs of an outcome."""
+TILED_STAGES = (
+    *("extract_latents", "latte", "generate", "show_clips"),
+    *("evaluate_reconstruction", "evaluate_continuation", "evaluate_effect"),
+)
 WINDOWED_STAGES = ("extract_latents", "evaluate_generation", "evaluate_reconstruction")
 
 
@@ -80,6 +91,22 @@ def equal_shares(config: Stored) -> Stored:
 def first_windows(config: Stored) -> Stored:
     """Before 0.5.0, a stage took only the first clip of each stored video."""
     return {"windows": "first"} | config if config.get("stage") in WINDOWED_STAGES else config
+
+
+def former_defaults(stage: object) -> Stored:
+    """The defaults that a stage had before 0.10.0, which no config of that time states."""
+    tile = {"tile": None} if stage in TILED_STAGES else {}
+    return {"score_on": "all", "psnr_frames": "all", **tile}
+
+
+def undivided(config: Stored) -> Stored:
+    """Before 0.10.0, the held-out clips served validation and evaluation alike, and so on."""
+    return config if "score_on" in config else former_defaults(config.get("stage")) | config
+
+
+def undivided_outcome(outcome: Stored) -> Stored:
+    """The runs of an outcome from before 0.10.0 had :func:`former_defaults`."""
+    return {"former_defaults": True} | outcome
 
 
 def warned_collapses(provenance: Stored) -> Stored:
@@ -134,7 +161,8 @@ def without_prefix(weights: Stored) -> Stored:
 
 
 STEPS: Mapping[Kind, Sequence[Callable[[Stored], Stored]]] = {
-    "run_config": (equal_shares, first_windows),
+    "run_config": (equal_shares, first_windows, undivided),
+    "outcome": (undivided_outcome,),
     "provenance": (warned_collapses, averages_from_start),
     "data_facts": (rgb_crops,),
     "clip_manifest": (own_rates, still_camera),

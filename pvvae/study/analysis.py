@@ -8,6 +8,7 @@ from statistics import fmean
 
 from pvvae.config import apply_values
 from pvvae.metrics.closing_line import LEAST_MOTION
+from pvvae.metrics.results import with_count
 from pvvae.study.answers.claims import (
     Answered,
     Related,
@@ -236,7 +237,7 @@ class Analysis:
 def analyse(study: Study, outcomes: Sequence[Outcome], *, command: str = "") -> Analysis:
     """Analyse the outcomes that a study has so far; their order does not matter."""
     cells = cells_of(study, outcomes)
-    study = _with_stored_labels(study, cells)
+    study = _with_clips(_with_stored_labels(study, cells), cells)
     kind = study.answer.kind
     full = [cell for cell in cells if not study.answer.is_smaller(cell.arm)]
     claims = answer_claims(study, cells)
@@ -276,6 +277,16 @@ def _with_stored_labels(study: Study, cells: Sequence[Condition]) -> Study:
         label = given.measure(name).label
         if given.label is None and (word := re.match(r"(held-out )?[A-Z][a-z]+\b", label)):
             measures[name] = replace(given, label=word[0].lower() + label[word.end() :])
+    return study if measures == study.measures else replace(study, measures=measures)
+
+
+def _with_clips(study: Study, cells: Sequence[Condition]) -> Study:
+    """Give an FVD of few clips their number in its label."""
+    outcomes, measures = [one for cell in cells for one in cell.sound], dict(study.measures)
+    for name, given in study.measures.items():
+        fewest = min((one.clips[name] for one in outcomes if name in one.clips), default=None)
+        if (label := with_count(own := given.measure(name).label, fewest)) != own:
+            measures[name] = replace(given, label=label)
     return study if measures == study.measures else replace(study, measures=measures)
 
 

@@ -16,6 +16,7 @@ from pvvae import formats
 from pvvae.errors import ConfigError
 from pvvae.run.completeness import missing_file, record_files
 from pvvae.run.folder import is_finished
+from pvvae.stored.steps import upgraded
 
 SIZE_NAMES = {
     "unique_samples": "unique samples",
@@ -135,6 +136,12 @@ class Outcome:
     """The config hash, by stage, of each run reused from a pipeline; its folder name lacks it."""
     labels: Mapping[str, Mapping[str, str]] = field(default_factory=dict)
     """By measure of a metric plugin: the ``label``, ``unit`` and ``better`` that its run stored."""
+    clips: Mapping[str, int] = field(default_factory=dict)
+    """By measure that is an FVD, the number of clips that it compares."""
+    scored: tuple[str, ...] = ()
+    """The held-out videos that its measures are of, as keys of ``pvvae.run.scored.SENTENCES``."""
+    former_defaults: bool = False
+    """The value of the study's key of this name."""
     latent: str = ""
     """The latents of its VAE, such as ``t4s16c64``, in a study whose rows differ in the network."""
     machine: str = ""
@@ -190,8 +197,19 @@ def write_outcome(folder: Path, outcome: Outcome) -> Path:
 
 def plain_outcome(outcome: Outcome) -> dict[str, Any]:
     """Convert an outcome to JSON data. Keys that later releases added are omitted if empty."""
-    later = ("times", "hours", "flops", "sweeps", "addresses", "labels", "latent")
-    return {key: value for key, value in asdict(outcome).items() if value or key not in later}
+    later = (
+        "times",
+        "hours",
+        "flops",
+        "sweeps",
+        "addresses",
+        "labels",
+        "latent",
+        "clips",
+        "scored",
+    )
+    plain = {key: value for key, value in asdict(outcome).items() if value or key not in later}
+    return {key: v for key, v in plain.items() if (key, v) != ("former_defaults", True)}
 
 
 def read_outcomes(folder: Path) -> list[Outcome]:
@@ -210,7 +228,7 @@ def read_outcome(path: Path) -> Outcome:
         ConfigError: if the file does not hold an outcome.
     """
     try:
-        plain = formats.check(json.loads(path.read_text()), path)
+        plain = upgraded("outcome", formats.check(json.loads(path.read_text()), path))
         arm = {name: str(plain["arm"][name]) for name in plain.pop("factors")}
         curves, hours = (
             {name: tuple((float(x), float(y)) for x, y in points) for name, points in told.items()}
@@ -231,7 +249,7 @@ def read_outcome(path: Path) -> Outcome:
             for name, words in plain.get("labels", {}).items()
         }
         keys: dict[str, Any] = {**plain, **read, "sweeps": sweeps, "labels": labels}
-        return Outcome(**keys)
+        return Outcome(**keys | {"scored": tuple(map(str, plain.get("scored", ())))})
     except formats.NewerFormatError:
         raise
     except (ValueError, KeyError, TypeError, AttributeError) as error:

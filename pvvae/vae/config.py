@@ -13,8 +13,8 @@ from pvvae.config import check_ranges
 from pvvae.data.clip_shape import latent_grid
 from pvvae.data.clips import DataConfig, TrainingClips
 from pvvae.data.held_out import HeldOutClips
-from pvvae.data.overlap import trained_samples
 from pvvae.data.schedule import Bucket
+from pvvae.data.scored_clips import Division
 from pvvae.data.usage import crops_planes
 from pvvae.distributed.micro_batches import check_clips, check_sharing
 from pvvae.engine import EngineConfig
@@ -87,9 +87,8 @@ class VAETrainingConfig(RunConfig):
     data: DataConfig
     held_out: HeldOutConfig
     validation: str | None = None
-    """Folder from ``pvvae data subset`` that selects which held-out videos are used for validation.
-    Only its clips then give the validation metrics; the others are logged as ``test_...``, and take
-    part in no choice."""
+    """Folder from ``pvvae data subset`` with the held-out videos that validate, in place of those
+    that the data set or their names choose. The others are the test videos."""
     objective: ObjectiveConfig
     discriminator: DiscriminatorConfig | None
     """The discriminator network; null trains without a GAN."""
@@ -203,6 +202,7 @@ class VAETrainingConfig(RunConfig):
 
     def open_data(self) -> OpenedData:
         """Open the training and validation data; raises ConfigError if they cannot be used."""
+        held_out, division = self.held_out.open(self, self.data)
         return OpenedData(
             train=TrainingClips(
                 self.data,
@@ -211,19 +211,9 @@ class VAETrainingConfig(RunConfig):
                 mixed=not self.objective.by_slot,
                 planar=crops_planes(Path(self.run)),
             ),
-            held_out=self.data.with_camera_motion(self.open_held_out()),
+            held_out=self.data.with_camera_motion(held_out),
+            division=division,
         )
-
-    def open_held_out(self) -> HeldOutClips | None:
-        """Open the held-out clips that were never trained on; None without ``data.held_out``."""
-        return self.held_out.open(self.data, without=self.trained_held_out())
-
-    def trained_held_out(self) -> list[int]:
-        """The held-out samples that validation leaves out; see :func:`trained_samples`."""
-        if self.data.held_out is None:
-            return []
-        init = self.init_run
-        return trained_samples(Path(self.run), self.data.held_out, train=self.data.train, init=init)
 
     def check_processes(self, processes: int) -> None:
         """Check that a step has enough clips for this many processes.
@@ -299,6 +289,7 @@ class OpenedData:
 
     train: TrainingClips
     held_out: HeldOutClips | None
+    division: Division | None
 
 
 def _check_before(run: Path, backbone: BackboneConfig) -> None:

@@ -1,6 +1,6 @@
 """Validation scores beyond pixel errors: statistics of the latents, and the predicted motion."""
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
 from statistics import fmean
@@ -48,8 +48,10 @@ class HeldOutLatents:
         """Store the posterior mean and log-variance (1, c, t, h, w) of one clip."""
         self._mine[index] = Posterior(mean.float().cpu(), logvar.float().cpu())
 
-    def numbers(self, count: int, *, sp_size: int) -> dict[str, float]:
-        """Statistics over all ``count`` clips; a collective call.
+    def numbers(
+        self, count: int, *, sp_size: int, places: Sequence[int] | None = None
+    ) -> dict[str, float]:
+        """Statistics over ``count`` clips, or over those at ``places``; a collective call.
 
         Every channel of the posterior means is brought to the scale that Latte would see.
         ``latent_rank``: effective rank over channels; ``latent_sec``: SEC at rho = 0.25;
@@ -61,9 +63,10 @@ class HeldOutLatents:
             lambda i: ChannelStatistics.of(self._mine[i].mean, self._mine[i].logvar),
             sp_size=sp_size,
         )
-        total = parts[0]
-        for part in parts[1:]:
-            total = total + part
+        places = places or range(count)
+        total = parts[places[0]]
+        for place in places[1:]:
+            total = total + parts[place]
         # Collapsed or NaN latents must still give statistics: those of zeros, or NaN.
         deviation = torch.where(total.deviation > 0, total.deviation, 1.0)
         scale = LatentScale(
@@ -74,6 +77,7 @@ class HeldOutLatents:
             encoder="",
         )
         clips = map_over_sp_groups(count, lambda i: self._statistics(i, scale), sp_size=sp_size)
+        clips = [clips[place] for place in places]
         scatters = torch.stack([clip.scatter for clip in clips])
         energy = sum(clip.energy for clip in clips)
         found = {

@@ -14,7 +14,6 @@ from pvvae import distributed, seeding
 from pvvae.config.reading import expected_form, read_object
 from pvvae.data.clips import ClipBatch
 from pvvae.data.idle_processes import say_idle
-from pvvae.data.overlap import keep_trained_samples
 from pvvae.data.shards.subset import subset_videos
 from pvvae.data.usage import record_data
 from pvvae.distributed.collectives import divide_by_sp_size
@@ -146,8 +145,6 @@ def train(
     """
     with Run(config, stage=stage) as run:
         if not run.finished:
-            if config.data.held_out is not None:
-                keep_trained_samples(run.folder, config.data.held_out, config.trained_held_out())
             if config.branch is not None:
                 from pvvae.training.branch import start_branch
 
@@ -299,6 +296,8 @@ class VAETrainer:
         lpips = self.objective.perceptual
         if lpips is not None and config.engine.compile and torch.cuda.is_available():
             lpips.compiled = compile_static(lpips.distance)
+        if opened.division:
+            opened.division.keep(run.folder)
         self.held_out = HeldOut(
             config.held_out,
             opened.held_out,
@@ -307,7 +306,9 @@ class VAETrainer:
             seed=config.seed,
             workers=config.data.workers,
             baseline=None if opened.held_out is None else fit.baseline(run.folder),
-            validation=config.validation,
+            validation=None if config.score_on == "validation" else config.validation,
+            psnr_frames=config.psnr_frames,
+            test=opened.division.test if opened.division else (),
         )
         self.generator = Engine(
             vae,

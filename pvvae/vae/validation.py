@@ -3,6 +3,7 @@
 from collections.abc import Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
+from statistics import fmean
 
 import torch
 from torch import Tensor
@@ -14,7 +15,9 @@ from pvvae.config import check_ranges
 from pvvae.data.clip_shape import ClipShape
 from pvvae.data.clips import DataConfig
 from pvvae.data.held_out import HeldOutClips
-from pvvae.data.validation_clips import TEST, ValidationClips, ValidationSplit, clip_id, frames_of
+from pvvae.data.scored_clips import Division, for_training
+from pvvae.data.shards.index import ShardIndex
+from pvvae.data.validation_clips import ValidationClips, ValidationSplit, clip_id, frames_of
 from pvvae.data.video.pixels import in_8_bits, to_pixels, to_uint8
 from pvvae.data.video.video import SAMPLE_FPS, Frames, write_video
 from pvvae.distributed.micro_batches import map_over_sp_groups
@@ -22,12 +25,18 @@ from pvvae.engine import Engine
 from pvvae.files import write_array, write_json
 from pvvae.metrics.per_frame import to_unit
 from pvvae.metrics.periodicity import as_logged, cheap_measures
-from pvvae.metrics.pixel_errors import flat_frames, frame_psnr, inflation, prediction_error
+from pvvae.metrics.pixel_errors import (
+    counted_means,
+    flat_frames,
+    frame_psnr,
+    prediction_error,
+    trivial_frames,
+)
 from pvvae.metrics.plugins.interface import Metrics, check_metrics
 from pvvae.metrics.results import SHOWN_CLIPS_FILE
 from pvvae.model import PredictiveVAE
-from pvvae.run.folder import is_in_overfitting_test
 from pvvae.run.progress import say
+from pvvae.run.run import RunConfig
 from pvvae.vae.held_out_scores import (
     HeldOutLatents,
     motion_line,
@@ -41,8 +50,6 @@ from pvvae.vae.plugins import Draws
 SHOWN = 4
 """Number of clips saved for the report: enough to judge by eye, and 40 MB at 256 x 256."""
 SEEN = ("original", "reconstruction")
-TESTED = ("mse", "psnr", "lpips", "pca_mse", "pca_psnr")
-"""The metrics that are also logged for the test split."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -50,7 +57,8 @@ class HeldOutConfig(ClipShape):
     """Number and shape of the validation clips."""
 
     clips: Count = 32
-    """Number of validation clips. Our default takes seconds on a GPU, and gives a stable curve."""
+    """Number of validation clips, and of test clips. Our default takes seconds on a GPU, and gives
+    a stable curve."""
     metrics: Metrics | None = field(default=None, metadata={"omit_default": True})
     """Metric plugins that score each validation, as in ``{KEY: {name: ...}}``."""
 
@@ -58,24 +66,27 @@ class HeldOutConfig(ClipShape):
         check_ranges(self)
         check_metrics(self.metrics, where="held_out.metrics", frames=self.frames)
 
-    def open(self, data: DataConfig, *, without: Sequence[int] = ()) -> HeldOutClips | None:
-        """Open the clips at the training frame rate; None if ``data.held_out`` is null.
+    def open(self, run: RunConfig, data: DataConfig) -> tuple[HeldOutClips | None, Division | None]:
+        """Open the clips that a run scores at its frame rate, and say which of them are tested.
 
-        ``without`` has the numbers of samples to leave out.
+        Both are None if ``data.held_out`` is null.
 
         Raises:
-            ConfigError: if there are no shards, or all samples are too short or too small.
+            ConfigError: if there are no shards, or all samples are too short, too small or trained.
         """
         if data.held_out is None:
-            return None
-        return self.held_out_clips(
-            data.held_out,
+            return None, None
+        index = ShardIndex.open(data.held_out, cut=True)
+        division = for_training(run, "data.held_out", index)
+        clips = self.held_out_clips(
+            index,
             limit=self.clips,
             stride=data.frame_stride,
             fps=data.fps,
             partly=True,
-            without=without,
+            sides=division.sides if division else (),
         )
+        return clips, division
 
 
 class HeldOut:
@@ -92,16 +103,19 @@ class HeldOut:
         workers: int = 0,
         baseline: PredictiveVAE | None = None,
         validation: str | None = None,
+        test: Sequence[int] = (),
+        psnr_frames: str = "nontrivial",
     ) -> None:
         """Read the clips with ``workers`` processes; a collective call.
 
         ``clips=None`` turns validation off. ``sp_size`` processes share each clip. A Gaussian pad's
         noise depends only on ``seed`` and the clip's index, so it is the same in every validation.
+        The test clips are those of the samples ``test``, or all outside the subset ``validation``.
         """
         self.config, self.objective, self.sp_size, self.seed = config, objective, sp_size, seed
+        self._psnr_frames = psnr_frames
         self.baseline = None if baseline is None else baseline.to(distributed.device())
         self.clips: ValidationClips[Frames] | None = None
-        self._split: ValidationSplit | None = None
         is_square = config.height == config.width
         self._shows_balls = clips is not None and clips.index.holds_balls and is_square
         self._plugins = None
@@ -113,12 +127,12 @@ class HeldOut:
             )
         if clips is not None:
             read = frames_of(clips, workers=workers)
-            self.clips = ValidationClips(read, count=len(clips), sp_size=sp_size)
+            self.clips = ValidationClips(read, numbers=range(len(clips)), sp_size=sp_size)
+            numbers, samples = self.clips.numbers, clips.samples
+            self._split = ValidationSplit.without(test, (samples[number] for number in numbers))
             if validation is not None:
-                samples = map(clips.sample, self.clips.numbers)
-                self._split = ValidationSplit(
-                    validation, [clip_id(s.key, s.source) for s in samples]
-                )
+                ids = [clip_id(one.key, one.source) for one in map(clips.sample, numbers)]
+                self._split = ValidationSplit.of_subset(validation, ids)
 
     def measure(
         self, engine: Engine, *, folder: Path, step: int
@@ -136,7 +150,8 @@ class HeldOut:
             frame) and their quotient ``prediction_ratio``. If enough frames are withheld and
             anything moves in them, there are also ``predicted_displacement_explained`` and
             ``predicted_motion_explained``, each beside its ``frozen_...``. Bouncing balls add
-            ``position_error`` and ``frozen_position_error``.
+            ``position_error`` and ``frozen_position_error``. Those of test clips begin with
+            ``test_``.
         """
         if self.clips is None:
             return {}, None
@@ -166,13 +181,16 @@ class HeldOut:
                 pictures["baseline"], components, _ = self.baseline(x)
                 scored[index] |= self._plugin_row("pca_", pictures["baseline"], x, components)
                 row["pca_psnr"] = float(frame_psnr(_unit(pictures["baseline"]), _unit(x)).mean())
-                if self._split is not None:
+                if not all(self._split.validates):
                     row["pca_mse"] = float((pictures["baseline"] - x).square().mean())
             stride = vae.backbone.stride
             clip, recon = (to_uint8(pictures[name].nan_to_num())[0] for name in SEEN)
             row |= cheap_measures(clip, recon, group=stride.time, cell=stride.space)
-            psnrs = frame_psnr(_unit(pictures["reconstruction"]), _unit(x))[0].cpu()
-            by_frame[index] = {"psnr": psnrs, "flat": flat_frames(clip)}
+            by_frame[index] = {"flat": flat_frames(clip)} | {
+                name: frame_psnr(_unit(pictures[kind]), _unit(x))[0].cpu()
+                for name, kind in (("psnr", "reconstruction"), ("pca_psnr", "baseline"))
+                if kind in pictures
+            }
             if step == 0:
                 pictures["start"] = pictures["reconstruction"]
             if index < SHOWN and distributed.rank() % self.sp_size == 0:
@@ -180,23 +198,24 @@ class HeldOut:
             return row
 
         rows = map_over_sp_groups(count, look, sp_size=self.sp_size)
-        means = {name: sum(row[name] for row in rows) / count for name in rows[0]}
-        if (split := self._split) is not None:
-            columns = {name: [row[name] for row in rows] for name in means}
-            means = {name: split.mean(one, test=False) for name, one in columns.items()}
-            means |= {TEST + n: split.mean(columns[n], test=True) for n in TESTED if n in columns}
-        if means.get("repeated_mse"):
-            means["prediction_ratio"] = means["prediction_mse"] / means["repeated_mse"]
-        means = with_motion_explained(as_logged(means))
-        means |= latents.numbers(count, sp_size=self.sp_size)
         each = map_over_sp_groups(count, by_frame.__getitem__, sp_size=self.sp_size)
-        means |= _nontrivial(split.side(each, test=False) if split else each, folder, step=step)
+        own = []
         if self._plugins is not None:
             own = map_over_sp_groups(count, scored.__getitem__, sp_size=self.sp_size)
-            means |= self._plugins.logged(split.side(own, test=False) if split else own, run=folder)
-            if split is not None:
-                tested = self._plugins.logged(split.side(own, test=True), run=folder)
-                means |= {TEST + name: value for name, value in tested.items()}
+
+        def summary(places: list[int]) -> dict[str, float]:
+            means = {name: sum(rows[i][name] for i in places) / len(places) for name in rows[0]}
+            if means.get("repeated_mse"):
+                means["prediction_ratio"] = means["prediction_mse"] / means["repeated_mse"]
+            means = with_motion_explained(as_logged(means))
+            means |= latents.numbers(count, sp_size=self.sp_size, places=places)
+            if self._psnr_frames != "all":
+                means |= _nontrivial([each[i] for i in places])
+            if self._plugins is not None:
+                means |= self._plugins.logged([own[i] for i in places], run=folder)
+            return means
+
+        means = self._split.logged(summary)
         if distributed.is_main():
             frames = self.config.frames
             seen = vae.latter_half(frames)[1] if self._predicts and frames > 1 else None
@@ -253,12 +272,14 @@ class HeldOut:
         return row, pictures, micro_batch.posterior
 
 
-def _nontrivial(rows: Sequence[dict[str, Tensor]], folder: Path, *, step: int) -> dict[str, float]:
-    """If flat or exact frames inflate the PSNR, print and return the PSNR without them."""
-    found = inflation([row["psnr"] for row in rows], [row["flat"] for row in rows])
-    if found and distributed.is_main() and not is_in_overfitting_test(folder):
-        say(f"validation at step {step:,}: {found.note}")
-    return {"psnr_nontrivial": found.value} if found and found.value else {}
+def _nontrivial(rows: Sequence[dict[str, Tensor]]) -> dict[str, float]:
+    """Those of the PSNRs that change when flat or exact frames are left out."""
+    found = {}
+    for name in rows[0].keys() - {"flat"}:
+        trivial = [trivial_frames(row[name], row["flat"]) for row in rows]
+        if any(one.any() for one in trivial):
+            found[name] = fmean(counted_means([row[name] for row in rows], trivial))
+    return found
 
 
 def _unit(recon: Tensor) -> Tensor:

@@ -8,13 +8,12 @@ import torch
 from torch import Tensor
 
 from arch.interface import Backbone, PeerConfig
-from arch.ranges import Count, Pixels
+from arch.ranges import Count, Pixels, TileKey
 from pvvae import config as codec
 from pvvae import distributed
-from pvvae.autoencoder.tiling import say_if_too_large
+from pvvae.autoencoder.tiling import with_tile_key
 from pvvae.config.layers import users_values
 from pvvae.data.clip_shape import latent_grid
-from pvvae.data.overlap import say_if_trained_on
 from pvvae.data.read_ahead import read_all
 from pvvae.data.video.pixels import to_pixels, to_uint8
 from pvvae.data.video.video import SAMPLE_FPS, write_video
@@ -82,6 +81,8 @@ class Config(MovingCameraConfig):
     """Frame height in pixels; null is the training height."""
     width: Pixels | None = None
     """Frame width in pixels; null is the training width."""
+    tile: TileKey = "auto"
+    """Tiles of the VAE, as in generate."""
     batch: Count = 16
     """Clips that are continued at once."""
     sampler: SamplerConfig = SamplerConfig()
@@ -114,16 +115,23 @@ def run(config: Config) -> None:
             return
         device, generator = distributed.device(), open_generator(config.latte)
         source, vae = generator.vae_with_source(config.vae)
-        continuer = _continuer(config, vae.backbone.to(device), generator)
+        size, facts = _size(config, vae.backbone, generator), generator.facts
+        tile = facts.tile_for(config.tile, latent_grid(vae.backbone, clip=size)[1:])
+        vae = with_tile_key(vae.to(device), source, tile, frame=size[1:])
+        continuer = _continuer(config, vae.backbone, generator)
         predictor = None if config.predictor is None else open_vae(config.predictor).to(device)
         if predictor is not None and predictor.backbone.stride != vae.backbone.stride:
             raise ConfigError(
                 f"predictor: {config.predictor} has other strides than vae; name its run"
             )
-        size, facts = _size(config, vae.backbone, generator), generator.facts
-        say_if_too_large(vae.backbone, source, (size[1], size[2]))
-        clips = config.open_clips(size, stride=facts.frame_stride, fps=facts.fps)
-        say_if_trained_on(config.clips, key="clips", models=[config.latte, config.predictor])
+        if predictor is not None and config.predictor is not None:
+            predictor = with_tile_key(predictor, config.predictor, tile, frame=size[1:])
+        clips = config.open_clips(
+            size,
+            stride=facts.frame_stride,
+            fps=facts.fps,
+            models=[config.latte, source, config.predictor],
+        )
         videos = FVD(device=str(device), side=config.fvd_side)
         judges = Judges(config.judges, device=device)
         cache = None if config.real_features is None else Path(config.real_features)
@@ -131,8 +139,15 @@ def run(config: Config) -> None:
         plugins = PluginScorer(
             config.metrics, frames=future, seed=config.seed, source="continuation_scores"
         )
-        scorer = Scorer(videos, judges, plugins, seen=continuer.seen, cache=cache)
-        kept, numbers = ItemResults(record.folder / "measured"), range(config.num)
+        scorer = Scorer(
+            videos,
+            judges,
+            plugins,
+            seen=continuer.seen,
+            cache=cache,
+            psnr_frames=config.psnr_frames,
+        )
+        kept, numbers = ItemResults(record.folder / "measured"), range(len(clips))
         blocks = [numbers[first : first + config.batch] for first in numbers[:: config.batch]]
 
         def is_measured(block: range) -> bool:
@@ -154,19 +169,19 @@ def run(config: Config) -> None:
             protocol={
                 "size": "x".join(map(str, clips.shape[:3])),
                 "observed": continuer.seen,
-                "fvd": videos.protocol() | {"num_real": config.num, "num_generated": config.num},
+                "fvd": videos.protocol() | {"num_real": len(clips), "num_generated": len(clips)},
                 "sampling": {"sampler": codec.encode(config.sampler)},
                 "motion_explained": motion.EXPLAINED_PROTOCOL,
                 "untrained": STEP_ZERO,
                 **config.camera_protocol,
                 **judges.protocol,
             },
-            counts={"clips": config.num},
+            counts={"clips": len(clips)},
             seeds={"samples": config.seed, "intervals": config.seed},
             weights={"i3d": videos.weights_digest()},
         )
         results = plugins.added_to(results, rows=rows)
-        finish_with_results(record, results, kind="continuation", done={"clips": config.num})
+        finish_with_results(record, results, kind="continuation", done={"clips": len(clips)})
         kept.discard()
 
 

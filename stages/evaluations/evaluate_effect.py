@@ -6,12 +6,11 @@ from dataclasses import dataclass
 import torch
 from torch import Tensor
 
-from arch.ranges import Count
+from arch.ranges import Count, TileKey
 from pvvae import distributed
-from pvvae.autoencoder.tiling import say_if_too_large
+from pvvae.autoencoder.tiling import with_tile_key
 from pvvae.config import check_ranges
 from pvvae.data.clip_shape import ClipShape
-from pvvae.data.overlap import say_if_trained_on
 from pvvae.data.read_ahead import read_all
 from pvvae.data.video.pixels import in_8_bits, to_pixels
 from pvvae.denoiser.rollout import check_continued, frames_of
@@ -22,7 +21,7 @@ from pvvae.metrics.intervals import mean_interval
 from pvvae.metrics.latent_statistics import linear_share, moment_matrices
 from pvvae.metrics.motion import pooled_ratio
 from pvvae.metrics.per_frame import to_unit
-from pvvae.metrics.pixel_errors import frame_psnr
+from pvvae.metrics.pixel_errors import clip_psnrs
 from pvvae.metrics.results import Results, Value
 from pvvae.model import PredictiveVAE
 from pvvae.pretrained.vae_source import open_vae
@@ -48,6 +47,8 @@ class Config(ClipShape, MovingCameraConfig):
     known: Count = 2
     """Number of observed frame groups (one per latent frame) from which ``vae`` predicts the
     rest."""
+    tile: TileKey = "auto"
+    """Tiles in which both VAEs work, as in evaluate_reconstruction."""
 
     def __post_init__(self) -> None:
         check_ranges(self)
@@ -60,28 +61,33 @@ def run(config: Config) -> None:
         if record.finished:
             return
         device = distributed.device()
-        vae, control = (open_vae(source).to(device) for source in (config.vae, config.control))
+        vae, control = (
+            with_tile_key(
+                open_vae(one).to(device), one, config.tile, frame=(config.height, config.width)
+            )
+            for one in (config.vae, config.control)
+        )
         config.grid(control.backbone)
-        say_if_too_large(vae.backbone, config.vae, (config.height, config.width))
         check_continued(config.known, vae.backbone, groups=config.grid(vae.backbone)[0])
-        clips = config.open_clips((config.frames, config.height, config.width))
-        say_if_trained_on(config.clips, key="clips", models=[config.vae, config.control])
+        clips = config.open_clips(
+            (config.frames, config.height, config.width), models=[config.vae, config.control]
+        )
         kept = ItemResults(record.folder / "measured")
-        for number in ResumableItems(record, range(config.num), kept=kept.has):
+        for number in ResumableItems(record, range(len(clips)), kept=kept.has):
             (clip,) = read_all(clips, [number], workers=0)
             x = to_pixels(clip.frames).to(device)
             kept.keep(number, _row(vae, control, x, config, number))
         results = Results(
-            metrics=_metrics(kept.rows(range(config.num)), control, seed=config.seed),
+            metrics=_metrics(kept.rows(range(len(clips))), control, seed=config.seed),
             protocol={
                 "size": "x".join(map(str, clips.shape[:3])),
                 "observed": frames_of(config.known, vae.backbone),
                 **config.camera_protocol,
             },
-            counts={"clips": config.num},
+            counts={"clips": len(clips)},
             seeds={"intervals": config.seed, "pad": config.seed},
         )
-        finish_with_results(record, results, kind="effect", done={"clips": config.num})
+        finish_with_results(record, results, kind="effect", done={"clips": len(clips)})
         kept.discard()
 
 
@@ -93,7 +99,8 @@ def _row(
     real, row, latents = to_unit(x), {}, []
     for name, backbone in (("control_psnr", control.backbone), ("psnr", vae.backbone)):
         latents.append(backbone.encode(x).mean)
-        row[name] = frame_psnr(to_unit(in_8_bits(backbone.decode(latents[-1]))), real).mean(1)
+        made = to_unit(in_8_bits(backbone.decode(latents[-1])))
+        row[name] = clip_psnrs(made, real, frames=config.psnr_frames)
     if latents[0].shape[2:] == latents[1].shape[2:]:
         row["moments"] = moment_matrices(*latents)
     noise = vae.draw_pad(x, seed=config.seed, clips=[number])

@@ -154,7 +154,9 @@ def run(config: Config) -> None:
         kept.discard()
 
 
-def _draw(config: Config, where: str, learned: LearnedClips, *, frames: int) -> EvaluationClips:
+def _draw(
+    config: Config, where: str, learned: LearnedClips, *, frames: int, key: str = "real"
+) -> EvaluationClips:
     rate = config if config.fps or config.frame_stride != 1 else learned
     return config.draw(
         where,
@@ -162,6 +164,8 @@ def _draw(config: Config, where: str, learned: LearnedClips, *, frames: int) -> 
         frame_stride=1 if rate.fps else rate.frame_stride,
         fps=rate.fps,
         random_start=config.random_start,
+        key=key,
+        models=[config.samples] if key == "held_out" else (),
     )
 
 
@@ -171,7 +175,7 @@ def _held_out(config: Config, learned: LearnedClips, *, frames: int) -> Evaluati
     if learned.held_out is not None:
         own = replace(config, manifest=str(Path(config.run, "held_out_manifest.json")))
         try:
-            clips = _draw(own, learned.held_out, learned, frames=frames)
+            clips = _draw(own, learned.held_out, learned, frames=frames, key="held_out")
             if len(clips) > 1:
                 return clips
             why = f"it needs two clips, and {learned.held_out} has one"

@@ -9,17 +9,16 @@ from statistics import fmean, median
 import numpy as np
 
 from arch.interface import PeerConfig
-from arch.ranges import Number
+from arch.ranges import Number, TileKey
 from pvvae import distributed
 from pvvae.artefacts.probes import ArtefactProber, default_clips
 from pvvae.artefacts.summary import KEY as ARTEFACTS
 from pvvae.artefacts.summary import sentences, summarise_rows
-from pvvae.autoencoder.tiling import TiledBackbone, TileKey, with_tile_key
+from pvvae.autoencoder.tiling import TiledBackbone, with_tile_key
 from pvvae.config.reading import read_object
 from pvvae.data.clip_shape import ClipRate
 from pvvae.data.held_out import HeldOutClips
 from pvvae.data.latents.metadata import encoder_digest
-from pvvae.data.overlap import say_if_trained_on
 from pvvae.data.read_ahead import read_all
 from pvvae.data.video.pixels import to_pixels, to_uint8
 from pvvae.errors import ConfigError
@@ -40,7 +39,7 @@ from pvvae.evaluate.timing.speed import Rounds, time_in_turn
 from pvvae.files import write_array
 from pvvae.metrics.lpips import check_side
 from pvvae.metrics.per_frame import to_unit
-from pvvae.metrics.pixel_errors import frame_psnr
+from pvvae.metrics.pixel_errors import clip_psnrs
 from pvvae.metrics.plugin_scorer import PluginScorer
 from pvvae.metrics.plugins.interface import check_metrics
 from pvvae.metrics.results import FILE, Results, Value
@@ -106,10 +105,10 @@ class Config(ClipRate, EncodedClips, EvaluationConfig):
     artefact_clips: Number | None = field(default=None, metadata={"omit_default": True})
     """Number of clips, from the first, that are searched for artefacts; 0 turns the search off.
     null is an eighth of the clips, but at least 8 and at most 64."""
-    tile: TileKey = field(default=None, metadata={"omit_default": True})
+    tile: TileKey = "auto"
     """Reconstruct in tiles of this many pixels, which changes the protocol. ``trained`` takes the
     size of a Transformer's training crops, and ``windows`` attends in windows of that size
-    instead; null takes whole frames."""
+    instead. ``auto`` is ``trained`` where that helps, and null takes whole frames."""
 
     def __post_init__(self) -> None:
         super().__post_init__()
@@ -155,9 +154,12 @@ def run(config: Config) -> None:
             config.metrics, frames=config.frames, seed=config.seed, source="reconstruction_scores"
         )
         clips = config.draw(
-            config.clips, frames=config.frames, frame_stride=config.frame_stride, fps=config.fps
+            config.clips,
+            frames=config.frames,
+            frame_stride=config.frame_stride,
+            fps=config.fps,
+            models=[config.vae, config.predictor],
         )
-        say_if_trained_on(config.clips, key="clips", models=[config.vae, config.predictor])
         kept = ItemResults(record.folder / "measured")
         _measure(vae, predictor, judges, plugins, clips, config, record, kept)
         rows = kept.rows(range(len(clips)))
@@ -170,6 +172,7 @@ def run(config: Config) -> None:
             fvd_frames=config.fvd_frames,
             fvd_side=config.i3d_side,
             seed=config.seed,
+            psnr_frames=config.psnr_frames,
         )
         found.metrics.update(judges.distances(rows, paired=True, seed=config.seed))
         found.protocol.update(judges.protocol)
@@ -373,7 +376,9 @@ def _mean_frame_psnr(clips: EvaluationClips, config: Config) -> float:
     shown = to_unit(to_pixels(np.rint(mean).astype(np.uint8)[None]))  # (1, C, 1, H, W)
     measured = read_all(clips, range(len(clips)), workers=config.workers or 0)
     targets = (to_unit(to_pixels(clip.frames)) for clip in measured)
-    return fmean(float(frame_psnr(shown.expand_as(x), x).mean()) for x in targets)
+    return fmean(
+        float(clip_psnrs(shown.expand_as(x), x, frames=config.psnr_frames)) for x in targets
+    )
 
 
 def _speed(vae: PredictiveVAE, clips: EvaluationClips) -> Mapping[str, float]:

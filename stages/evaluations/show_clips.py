@@ -8,8 +8,9 @@ from pathlib import Path
 import numpy as np
 import torch
 
-from arch.ranges import Count, Number
+from arch.ranges import Count, Number, TileKey
 from pvvae import distributed
+from pvvae.autoencoder.tiling import with_tile_key
 from pvvae.data.read_ahead import read_all
 from pvvae.data.video.pixels import to_pixels, to_uint8
 from pvvae.data.video.video import Frames
@@ -40,6 +41,8 @@ class Config(EncodedClips, DrawingConfig):
     """Indices, among the drawn clips, of those to show."""
     pages: Number = 0
     """Number of synthetic clips of rendered text to reconstruct and show as well."""
+    tile: TileKey = "auto"
+    """Tiles in which clips are reconstructed, as in evaluate_reconstruction."""
 
 
 def run(config: Config) -> None:
@@ -47,7 +50,8 @@ def run(config: Config) -> None:
     with Run(config, stage="show_clips") as record:
         if record.finished:
             return
-        vae = config.opened_vae()
+        frame = config.height, config.width
+        vae = with_tile_key(config.opened_vae(), config.vae, config.tile, frame=frame)
         drawn = config.draw(config.clips, frames=config.frames)
         beyond = [number for number in config.chosen if number >= len(drawn)]
         if beyond:

@@ -76,7 +76,8 @@ def write_tables(folder, *, clips):
             "speed": timing | {"denoiser": {"num_classes": 2, "depth": 2, "width": 16, "heads": 1}},
             "subjects": [ours | {"latte": {"toy": "runs/continuing"}}],
         },
-        "table2": {"clips": clips, "sizes": [32], "speed": timing, "subjects": [ours]},
+        "table2": {"clips": clips, "sizes": [32], "speed": timing, "subjects": [ours]}
+        | {"evaluation": {"score_on": "all"}},
     }
     for name, table in tables.items():
         (folder / f"{name}.yaml").write_text(json.dumps(table | {"title": name, "num": 2}))

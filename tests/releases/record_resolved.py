@@ -18,6 +18,7 @@ from pvvae import config as codec
 from pvvae.config.codec import SHIPPED_CONFIGS, shipped_name
 from pvvae.errors import ConfigError
 from pvvae.run.fingerprints import digest_of
+from pvvae.stored.steps import former_defaults
 
 SIZES = [f"videos=/no/clips size={size}" for size in ("mini", "tiny", "small", "base", "full")]
 BALLS = ["videos=toy:balls size=mini", "videos=toy:balls size=tiny"]
@@ -63,7 +64,8 @@ def _settings(command):
     if not isinstance(command, StageCommand):
         return command.words
     plain = codec.apply_values(codec.read_yaml(command.config), command.sets)
-    return plain["run"], as_in_study(plain, command.config)
+    found, former = as_in_study(plain, command.config), former_defaults(plain["stage"])
+    return plain["run"], {key: value for key, value in found.items() if key not in former}
 
 
 if __name__ == "__main__":

@@ -20,4 +20,6 @@ ALWAYS = ("pipeline configs/vit/pipeline.yaml", "study configs/studies/predictio
 )
 def test_it_resolves_as_it_did(command, tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
-    assert resolved(command, "quick_sweeps=true") == RECORDED[command]
+    begun = ["quick_sweeps=true", "former_defaults=true"]  # which a begun study gets by itself
+    begun += ["added=null"] * ("scaling_law" in command or "forecast" in command)
+    assert resolved(command, *begun) == RECORDED[command]

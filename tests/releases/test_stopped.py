@@ -9,6 +9,7 @@ import pytest
 import torch
 
 from launchers import cli
+from pvvae.autoencoder import autoencoder
 from pvvae.latents import StoredLatents
 from tests.launchers.studies.in_process import run_in_this_process
 from tests.releases.logs import assert_same_training
@@ -70,8 +71,8 @@ def test_a_reconstructed_folder_makes_only_its_missing_video():
     assert Path("rebuilt/scores.csv").read_text().splitlines()[:2] == scores.splitlines()[:2]
 
 
-@pytest.mark.filterwarnings("ignore:frames of 64x64 exceed")
-def test_the_bundled_models_give_the_same_pictures():
+def test_the_bundled_models_give_the_same_pictures_of_whole_frames(monkeypatch):
+    monkeypatch.setattr(autoencoder, "do_tiles_help", lambda *_: False)
     exec(PICTURES, made := {})
     with np.load("pictures.npz") as expected:
         assert made["pictures"].keys() == expected.keys()

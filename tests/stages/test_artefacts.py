@@ -49,21 +49,19 @@ def test_artefacts_change_no_other_score_and_complete_an_evaluation_begun_withou
     assert "Seam ratio" not in page
 
 
-def test_tiles_are_offered_and_enter_the_protocol_only_when_set(shards, tmp_path, capsys):
+def test_tiles_enter_the_protocol_where_they_are_used(shards, tmp_path):
     plain = stage.Config(run="r", vae="box:vit", clips="c")
-    assert not {"tile", "artefact_clips"} & encode(plain).keys()
+    assert "artefact_clips" not in encode(plain)
     tiled = evaluated(tmp_path / "tiled", shards, tile=16)
     assert tiled["protocol"]["tile"] == "tiles of 16x16 that overlap by 0"
     assert "tile_seam" in tiled["metrics"]
-    capsys.readouterr()
     clips = tmp_path / "clips"
     clips.mkdir()
-    np.save(clips / "0.npy", np.random.default_rng(0).integers(0, 256, (9, 80, 80, 3), np.uint8))
+    np.save(clips / "0.npy", np.random.default_rng(0).integers(0, 256, (9, 32, 272, 3), np.uint8))
     large = evaluated(
-        tmp_path / "large", shards, clips=str(clips), height=80, width=80, artefact_clips=0
+        tmp_path / "large", shards, clips=str(clips), height=32, width=272, artefact_clips=0
     )
-    assert capsys.readouterr().err.count("set tile=trained") == 1
-    assert "tile" not in large["protocol"]
+    assert large["protocol"]["tile"] == "tiles of 64x64 that overlap by 16"
 
 
 def test_the_benchmark_runs_the_stage_with_and_without_artefacts(shards, tmp_path):

@@ -27,7 +27,7 @@ def runs(shards, tmp_path_factory, measured_fast):
     folder = tmp_path_factory.mktemp("continuation")
     cache(shards, folder, vae_run(folder / "decoder_finetune"), "height=32", "width=32")
     early = f"early={{num: 3, batch: 2, known: 2, fvd_side: 32, real: {shards}/train}}"
-    words = ["steps=2", "history=1.0", early, "early.sampler.steps=1"]
+    words = ["steps=2", "history=1.0", early, "early.sampler.steps=1", "score_on=all"]
     run_stage("latte", shards, folder, *SMALL, *words)
     run_stage("latte", shards, folder, *SMALL, "steps=1", f"run={folder}/plain")
     return folder
@@ -38,7 +38,7 @@ def measure(runs, shards, tmp_path):
     def measured(*words, name="run"):
         given = [f"run={tmp_path / name}", f"latte={runs}/latte", f"vae={runs}/decoder_finetune"]
         given += [f"clips={shards}/train", "num=3", "batch=2", "fvd_side=32", "sampler.steps=2"]
-        given += [f"real_features={runs}/features", *words]
+        given += [f"real_features={runs}/features", "score_on=all", *words]
         start, config = program.load(CONFIGS / "shared/evaluate_continuation.yaml", given)
         start(config)
         metrics = json.loads((tmp_path / name / "results.json").read_text())["metrics"]
@@ -67,6 +67,14 @@ def test_an_unlearned_number_of_given_groups_is_scored_only_if_the_user_sets_it(
         measure(f"latte={runs}/one", "judges=[]")
     with CURRENT_CHANGES.set(typed_changes({"known": 2})):
         assert measure(f"latte={runs}/one", "judges=[]")["future_mse"] > 0
+
+
+def test_clips_that_were_trained_on_are_continued_only_on_request(measure, runs, shards):
+    with pytest.raises(ConfigError, match=r"^clips: all clips of .* set score_on=all"):
+        measure("score_on=test")
+    early = f"early={{num: 3, known: 2, real: {shards}/train}}"
+    with pytest.raises(ConfigError, match=r"^early\.real: all clips of "):
+        run_stage("latte", shards, runs, *SMALL, "history=1.0", early, f"run={runs}/refused")
 
 
 def test_the_report_shows_each_continuation(measure, tmp_path):

@@ -49,4 +49,5 @@ def test_a_stage_opens_its_data_once(shards, whole, tmp_path, monkeypatch):
     for stage, folder in folders.items():
         opened.clear()
         run_stage(stage, shards, whole, f"run={tmp_path / stage}", "steps=1")
-        assert sorted(opened) == [f"{folder}/held_out", f"{folder}/train"]
+        clips = {f"{shards}/held_out"}  # which say whether a latent's clip was trained on
+        assert sorted(opened) == sorted({f"{folder}/held_out", f"{folder}/train"} | clips)

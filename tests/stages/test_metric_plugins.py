@@ -50,19 +50,19 @@ STAGES = {
         f"stage: predictive, {TRAINING}, backbone: {{name: toy, latent_channels: 4}}, init: null, "
         "objective: {weight_lpips: 0}, discriminator: null, data: {train: seen, held_out: data, "
         f"slots: 2, workers: 0, buckets: [{{{SIZE}, batch: 1}}]}}, "
-        f"held_out: {{clips: 3, {SIZE}, metrics: {ALL}}}"
+        f"held_out: {{clips: 3, {SIZE}, metrics: {ALL}}}, score_on: all"
     ),
     "latents": f"stage: extract_latents, vae: runs/vae, train: data, {SIZE}",
     "latte": (
         f"stage: latte, {TRAINING}, latents: runs/latents, batch: 2, slots: 2, history: 0.5, "
         "denoiser: {like: 'box:vit_latte', latent_channels: 4, num_classes: 0, depth: 2, "
         "width: 32, heads: 2}, early: {num: 3, batch: 2, known: 2, real: data, fvd: false, "
-        f"sampler: {{steps: 1}}, metrics: {ALL}}}"
+        f"sampler: {{steps: 1}}, metrics: {ALL}}}, score_on: all"
     ),
     "samples": "stage: generate, latte: runs/latte, num: 3, sampler: {steps: 1}, formats: []",
     "rebuilt": (
         f"stage: evaluate_reconstruction, vae: runs/vae, clips: data, num: 3, {SIZE}, "
-        f"artefact_clips: 0, controls: true, metrics: {ALL}"
+        f"artefact_clips: 0, controls: true, metrics: {ALL}, score_on: all"
     ),
     "generated": (
         "stage: evaluate_generation, samples: runs/samples, real: data, num: 3, height: 32, "
@@ -70,7 +70,7 @@ STAGES = {
     ),
     "continued": (
         "stage: evaluate_continuation, latte: runs/latte, clips: data, num: 3, batch: 3, "
-        f"judges: [], sampler: {{steps: 1}}, metrics: {ALL}"
+        f"judges: [], sampler: {{steps: 1}}, metrics: {ALL}, score_on: all"
     ),
 }
 STUDY = """

@@ -118,6 +118,7 @@ def test_a_stage_on_a_subset_ends_at_its_best_step_and_counts_its_videos(
 def test_the_effect_of_no_change_is_none_and_that_of_a_change_is_signed(shards, whole, tmp_path):
     def measured(name, vae, control):
         words = [f"vae={vae}", f"control={control}", f"clips={shards}/train", "num=8"]
+        words += ["score_on=all"]
         run_shared("evaluate_effect", tmp_path / name, *words)
         metrics = json.loads((tmp_path / name / "results.json").read_text())["metrics"]
         return {key: found["value"] for key, found in metrics.items()}
@@ -140,18 +141,22 @@ def test_validation_and_test_clips_divide_the_held_out_ones(
     words = [f"data.held_out={held_out}", f"held_out.clips={count}"]
     words += [f"data.train={shards}/held_out", "init=null"]  # so that it has seen none of them
     if stage == "latte":
-        run_stage("extract_latents", shards, whole, f"run={tmp_path}/z", f"held_out={held_out}")
+        sides = f"train={shards}/held_out", f"held_out={held_out}"
+        run_stage("extract_latents", shards, whole, f"run={tmp_path}/z", *sides)
         words = [f"latents={tmp_path}/z", f"validation_clips={count}"]
 
     def last(name, *more):
         run_stage(stage, shards, whole, f"run={tmp_path / name}", "steps=1", *words, *more)
         return read_metrics(tmp_path / name, "held_out")[-1]
 
-    both, split = last("both"), last("split", f"validation={half}")
+    both, split = last("both", "score_on=all"), last("split", f"validation={half}")
     assert split[loss] != split[f"test_{loss}"]
     total = taken * split[loss] + (count - taken) * split[f"test_{loss}"]
     assert total / count == pytest.approx(both[loss])
     if stage == "predictive":
-        assert last("alone", f"data.held_out={half}")["score"] == pytest.approx(split["score"])
+        alone = last("alone", f"data.held_out={half}", "score_on=all")
+        assert alone["score"] == pytest.approx(split["score"])
+        pilot = last("pilot", f"validation={half}", "score_on=validation")
+        assert pilot["score"] == pytest.approx(split["score"]) and "test_mse" not in pilot
     with pytest.raises(ConfigError, match=f"^validation: .* has 0 of the {count} held-out clips"):
         last("refused", f"validation={shards}/held_out")

@@ -42,6 +42,7 @@ from tests.stages.tiny_text import write_encoder
 from tests.support.processes import run_group
 
 TEXT = ("text={model: t5, tokens: 6}", "denoiser.num_classes=null", "latents=runs/captioned")
+TEXT += ("score_on=all",)  # the validation clips are those of training
 RED, GREEN = "a red wall", "a green wall"
 CPU = torch.device("cpu")
 

@@ -3,6 +3,7 @@
 # Its data is made by: pvvae data subset data/droid/train --fraction 1/10 --videos --split --out data/droid_tuning
 title: "The miniature CNN's layout"
 folder: docs/results/cnn-layout
+former_defaults: true            # score_on=all, psnr_frames=all and tile=null
 note: >-
   Every row trains from random weights on videos alone, and is scored on a tenth of the training videos that it has not seen. All rows but the
   last have equal FLOPs. They were added one after another, each with one seed, so small differences mean nothing.

@@ -6,6 +6,7 @@
 extends: ../../../configs/studies/data_size.yaml
 title: What more videos would gain
 folder: docs/results/data-size
+former_defaults: true            # score_on=all, psnr_frames=all and tile=null
 variables: {videos: data/droid, size: mini, backbone: vit_plus, subsets: [2, 4, 8, 16, 32, all], forecast: 827}
 seeds: [0, 1, 2]
 stages:

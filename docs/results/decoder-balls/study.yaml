@@ -3,6 +3,7 @@
 # README.md has the design and the rules for reading it, which were fixed before the runs.
 title: "Does the saving on balls come from the latents or from the decoder?"
 folder: docs/results/decoder-balls
+former_defaults: true            # score_on=all, psnr_frames=all and tile=null
 note: >-
   The clips are synthetic bouncing balls. Both rows repeat those of the study of prediction. Each frozen encoder also gets a fresh decoder, which
   starts from random weights, sees one latent frame at a time, and only reconstructs. The same sampled latents are scored through both decoders.

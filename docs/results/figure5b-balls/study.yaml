@@ -6,6 +6,7 @@
 # The positive control is that 32 clips are worse than all of them.
 extends: ../../../configs/studies/figure5b.yaml
 folder: docs/results/figure5b-balls
+former_defaults: true            # score_on=all, psnr_frames=all and tile=null
 note: >-
   The clips are synthetic bouncing balls. Every stage of a VAE learns from the same subset, and each seed draws its own nested subsets.
   Latte always learns from the latents of all 32,768 clips. All rows take the same steps, with the recipe of size=mini.

@@ -2,6 +2,7 @@
 # Run: pvvae study docs/results/latte-recipe/study.yaml --report --out report/latte-recipe
 title: "Latte's recipe at size=mini"
 folder: docs/results/latte-recipe
+former_defaults: true            # score_on=all, psnr_frames=all and tile=null
 note: >-
   Every row learns the latents of one VAE, which was trained without prediction. Samples are compared with training clips, so no held-out
   clip takes part in the choice. The rows were added one after another, each with one seed, so small differences mean nothing.

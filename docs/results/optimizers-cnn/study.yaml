@@ -2,6 +2,7 @@
 # Run: pvvae study docs/results/optimizers-cnn/study.yaml --report --out report/optimizers-cnn
 extends: ../../../configs/studies/optimizers.yaml
 folder: docs/results/optimizers-cnn
+former_defaults: true            # score_on=all, psnr_frames=all and tile=null
 variables: {videos: data/droid_64, size: tiny, camera_motion: 1, backbone: cnn}
 with_size:                       # without the row that was not run, and its claims
   tiny:

@@ -4,6 +4,7 @@
 extends: ../../../configs/studies/table4.yaml
 title: "Table 4: fine-tuning the decoder"
 folder: docs/results/table4-balls
+former_defaults: true            # score_on=all, psnr_frames=all and tile=null
 note: >-
   The clips are synthetic bouncing balls. Both rows have the same VAE, with the recipe of size=mini and the paper's dropping ratio.
   The second row then trains its decoder for 200 more steps, without dropping frames.

@@ -2,6 +2,7 @@
 # Run, in the checkout: pvvae study docs/results/table5-balls/study.yaml folder=runs/studies/table5-balls "shares=[runs/studies/figure5b-balls]"
 extends: ../../../configs/studies/table5.yaml
 folder: docs/results/table5-balls
+former_defaults: true            # score_on=all, psnr_frames=all and tile=null
 note: >-
   The clips are synthetic bouncing balls, and every row has the recipe of size=mini. The positive control has the latents of the row 100%,
   recoded losslessly but nonlinearly.

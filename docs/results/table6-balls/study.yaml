@@ -2,6 +2,7 @@
 # Run, in the checkout: pvvae study docs/results/table6-balls/study.yaml folder=runs/studies/table6-balls "shares=[runs/studies/figure5b-balls, runs/studies/table5-balls]"
 extends: ../../../configs/studies/table6.yaml
 folder: docs/results/table6-balls
+former_defaults: true            # score_on=all, psnr_frames=all and tile=null
 note: >-
   The clips are synthetic bouncing balls, and every row has the recipe of size=mini, with the paper's dropping ratio. The positive control has the
   latents of the learnable pad, recoded losslessly but nonlinearly.

@@ -3,6 +3,7 @@
 # In the paper, the Transformer has a higher PSNR than the CNN, generates worse, and is 87% faster. Speed is measured apart, by pvvae bench.
 extends: ../../../configs/studies/backbones.yaml
 folder: docs/results/table7-balls
+former_defaults: true            # score_on=all, psnr_frames=all and tile=null
 variables:
   videos: "toy:balls"
   size: mini

@@ -4,6 +4,7 @@
 # The positive control is the Transformer with a tenth of the FLOPs on videos.
 extends: ../../../configs/studies/backbones.yaml
 folder: docs/results/table7-droid
+former_defaults: true            # score_on=all, psnr_frames=all and tile=null
 variables:
   videos: data/droid
   size: mini

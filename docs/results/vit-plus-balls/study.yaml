@@ -2,6 +2,7 @@
 # Run, in the checkout: pvvae study docs/results/vit-plus-balls/study.yaml folder=runs/studies/vit-plus-balls
 title: "vit or vit_plus on balls, at equal FLOPs"
 folder: docs/results/vit-plus-balls
+former_defaults: true            # score_on=all, psnr_frames=all and tile=null
 note: >-
   The clips are synthetic bouncing balls. Both VAEs train from random weights with the recipe of size=mini, which was chosen for vit.
   In each of their stages, vit_plus gets the FLOPs of vit. The same Latte then learns their latents. A window covers a whole frame, so only the heads differ.

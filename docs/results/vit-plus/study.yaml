@@ -2,6 +2,7 @@
 # Run, in the checkout: pvvae study docs/results/vit-plus/study.yaml folder=runs/studies/vit-plus
 title: "vit or vit_plus, at equal FLOPs"
 folder: docs/results/vit-plus
+former_defaults: true            # score_on=all, psnr_frames=all and tile=null
 note: >-
   Both VAEs train from random weights with the recipe of size=mini, which was chosen for vit. In each stage, vit_plus gets the FLOPs of vit.
   Crops have synthetic camera motion. Large frames have eight times the training width, and only their own motion.

@@ -71,6 +71,8 @@ class _Scores:
     watcher: ArtefactWatcher
     psnrs: list[float] = field(default_factory=list)
     ssims: list[float] = field(default_factory=list)
+    psnr: float = 0.0
+    """The mean of ``psnrs`` without flat or exact frames."""
     caveat: str | None = None
     was_cut_to_fit: bool = False
 
@@ -153,7 +155,7 @@ def _reconstruct(arguments: argparse.Namespace) -> int:
 
     timeline = read_timeline(arguments.video)  # to the end, so that damage costs no computation
     scores = _one_video(arguments, timeline, *_opened(arguments.run))
-    print(f"{arguments.out}: {len(scores.psnrs)} frames, PSNR {fmean(scores.psnrs):.2f} dB")
+    print(f"{arguments.out}: {len(scores.psnrs)} frames, PSNR {scores.psnr:.2f} dB")
     if scores.caveat:
         print(f"note: {scores.caveat}")
     _report_artefacts(arguments, scores.watcher)
@@ -292,7 +294,7 @@ def _write(arguments: argparse.Namespace, rebuilder: Rebuilder, timeline: Timeli
     from pvvae.artefacts.watcher import ArtefactWatcher
     from pvvae.autoencoder.long_video import psnr_of_levels, unit
     from pvvae.data.video.video import iterate_video, write_video
-    from pvvae.metrics.pixel_errors import flat_frames, frame_ssim, inflation
+    from pvvae.metrics.pixel_errors import counted_means, flat_frames, frame_ssim, trivial_frames
     from pvvae.run.progress import progress
 
     flat: list[bool] = []
@@ -323,8 +325,13 @@ def _write(arguments: argparse.Namespace, rebuilder: Rebuilder, timeline: Timeli
             times=timeline.times,
             aspect=timeline.aspect,
         )
-    inflated = inflation([torch.tensor(scores.psnrs)], [torch.tensor(flat)])
-    return replace(scores, caveat=inflated.note) if inflated else scores
+    psnrs = torch.tensor(scores.psnrs, dtype=torch.float64)
+    trivial = trivial_frames(psnrs, torch.tensor(flat))
+    count, (psnr,) = int(trivial.sum()), counted_means([psnrs], [trivial])
+    caveat = f"the PSNR leaves out black, flat or exact frames ({count:,} of {len(flat):,})"
+    if trivial.all():
+        caveat = "every frame is black, flat or exact, which inflates PSNR"
+    return replace(scores, psnr=psnr, caveat=caveat if count else None)
 
 
 def _frame_size(video: Path) -> tuple[int, int]:
@@ -460,7 +467,7 @@ def _row(scores: _Scores) -> dict[str, Any]:
     found = of_video(scores.watcher)
     notes = [*found.sentences[: len(found.facts["findings"])], scores.caveat or ""]
     return {
-        "psnr": round(fmean(scores.psnrs), 3),
+        "psnr": round(scores.psnr, 3),
         "worst_frame_psnr": round(min(scores.psnrs), 3),
         "worst_frame": scores.psnrs.index(min(scores.psnrs)),
         "ssim": round(fmean(scores.ssims), 4) if scores.ssims else "",

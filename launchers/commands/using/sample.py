@@ -119,7 +119,8 @@ def add(commands: Commands) -> None:
         type=lambda word: word if word in ("trained", "windows") else number(Pixels)(word),
         metavar="PIXELS",
         help="decode in tiles of this size; 'trained' takes the size of a Transformer VAE's "
-        "training crops, and 'windows' attends in such windows instead; default: whole frames",
+        "training crops, and 'windows' attends in such windows instead; default: as the latents "
+        "were encoded, and at other sizes tiles where they help",
     )
     sample.add_argument(
         "--fps",
@@ -246,6 +247,7 @@ def _make_room(config: Config, *, overwrite: bool) -> Config:
     from pvvae.run.folder import is_begun, read_config
     from pvvae.run.progress import say
     from pvvae.stored import former
+    from pvvae.stored.runs import former_settings
     from stages import program
 
     work = Path(config.run)
@@ -254,7 +256,9 @@ def _make_room(config: Config, *, overwrite: bool) -> Config:
     if is_begun(work):
         shares = read_config(work).get("class_shares", shares)
     if not overwrite:
-        config = replace(config, class_shares=shares)
+        kept = former_settings(work) if is_begun(work) else {}
+        kept |= {} if config.tile == "auto" else {"tile": config.tile}
+        config = replace(config, class_shares=shares, **kept)
         if unrecorded and config.vae is None:  # earlier releases wrote the default VAE out
             config = replace(config, vae=program.load(work / "config.yaml", [])[1].vae)
         if why := _other_samples(config):
@@ -350,7 +354,7 @@ def _config(a: argparse.Namespace, generator: Generator) -> Config:
         frames=a.frames,
         height=a.height,
         width=a.width,
-        tile=a.tile,
+        tile=a.tile or "auto",
         known=a.known or default_known(generator.facts, first=a.first is not None, frames=a.frames),
         first=a.first,
         from_end=a.from_end,

@@ -7,7 +7,7 @@ from abc import ABC, abstractmethod
 from collections import deque
 from collections.abc import Callable, Iterator, Sequence
 from concurrent.futures import Future, ThreadPoolExecutor
-from contextlib import ExitStack, contextmanager
+from contextlib import ExitStack, contextmanager, suppress
 from dataclasses import dataclass, replace
 from itertools import chain, cycle, islice
 from math import prod
@@ -21,26 +21,37 @@ from torch import Tensor
 
 from arch.interface import PeerConfig, Posterior
 from arch.layers.devices import to_device
+from arch.ranges import TileKey
 from pvvae import distributed, seeding
+from pvvae.config.reading import expected_form, file_digest, read_object
 from pvvae.data.clips import drawn_caption
 from pvvae.data.latents.captions import (
+    clips_of,
     latent_captions,
     may_contradict_captions,
     say_mirrored_classes,
 )
 from pvvae.data.latents.clip_timing import require_whole_videos
-from pvvae.data.latents.metadata import LatentScale, vae_of_latents
+from pvvae.data.latents.metadata import STATISTICS, LatentScale, tile_of_latents, vae_of_latents
 from pvvae.data.latents.shards import LatentDataset, latent_subset
 from pvvae.data.loader import NOTHING, Note, OwnReads
 from pvvae.data.read_ahead import look_ahead
 from pvvae.data.schedule import Bucket, MicroBatchDraw, Schedule
-from pvvae.data.validation_clips import ValidationClips
+from pvvae.data.scored_clips import Division, trained_in, training_division
+from pvvae.data.shards.index import ShardIndex
+from pvvae.data.shards.sides import TEST, VALIDATION, sides_of
+from pvvae.data.validation_clips import ValidationClips, ValidationSplit, clip_ids
 from pvvae.data.windows import Windows
 from pvvae.errors import ConfigError
+from pvvae.files import write_json
+from pvvae.run.data_seen import LATENTS
 from pvvae.run.folder import is_run, read_config
 from pvvae.run.progress import say
 from pvvae.run.quarantine import Quarantine, Unusable
+from pvvae.run.run import RunConfig
 
+SIDES = "sides.json"
+"""In a folder of held-out latents: whether each is of a validation or of a test video."""
 OTHERS = 64
 """Random substitutes to try for a latent whose shard cannot be read. Even if half of all latents
 are lost, all 64 fail for only one position in 10^19."""
@@ -68,11 +79,19 @@ class Demand:
     steps: int
     seed: int
     validated: int
-    """Number of held-out latents to validate on, counted from the first."""
+    """Number of validation latents, and of test latents, counted from the first."""
     sp_size: int
     """Number of processes that share each validation latent (sequence parallelism)."""
     text: bool = False
     """Whether captions are needed."""
+    run: RunConfig | None = None
+    """The run's config, which decides the held-out clips that are scored; None scores all."""
+
+    def held_out(self, division: Division | None, samples: Sequence[int]) -> list[int]:
+        """The numbers of the held-out clips to score, given the sample that each is from."""
+        sides = [set(side) for side in division.sides] if division else [set(samples)]
+        numbers = ([i for i, one in enumerate(samples) if one in side] for side in sides)
+        return [number for own in numbers for number in own[: self.validated]]
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -117,13 +136,18 @@ class LatentSource(ABC):
     videos: int | None = None
     """Number of their source videos, if they are a subset."""
     held_out: int
-    """Number of validation clips."""
+    """Number of validation and test clips."""
+    division: Division | None = None
+    split: ValidationSplit
+    """Which of the held-out clips validate; set only if there are any."""
     quarantine: Quarantine
     """Clips, or shards of cached latents, that could not be used."""
     captions: SourceCaptions | None = None
     """None unless they are needed."""
     windows: Windows = "all"
     """Whether all clips of each stored video are used, or only its first."""
+    tile: TileKey = None
+    """The tiles in which the clips are encoded; None for whole frames."""
     known: int | None = None
     """The number of leading frame groups that were encoded without the later frames."""
 
@@ -189,9 +213,11 @@ class CachedLatents(LatentSource):
         self._run, self._train = run, LatentDataset(run / "train")
         stored = read_config(run) if is_run(run) else {}
         self.known, self.windows = stored.get("known"), stored.get("windows", "first")
+        self.tile = tile_of_latents(run)
         self._held_out: ValidationClips[Tensor] | None = None
         if (run / "held_out").is_dir():
             held_out = LatentDataset(run / "held_out")
+            self.division = demand.run and cached_division(demand.run, held_out)
             self._held_out = ValidationClips(
                 lambda order: look_ahead(
                     lambda i, _: held_out[i][0].clone(),  # copy out of the memory map
@@ -199,9 +225,11 @@ class CachedLatents(LatentSource):
                     workers=0,
                     name=lambda i: str(held_out.path_of(i)),
                 ),
-                count=min(demand.validated, len(held_out)),
+                numbers=demand.held_out(self.division, range(len(held_out))),
                 sp_size=demand.sp_size,
             )
+            test = self.division.test if self.division else ()
+            self.split = ValidationSplit.without(test, self._held_out.numbers)
         self.scale, self.unique = self._train, self._train.unique
         self._chosen: Sequence[int] = range(len(self._train))
         if subset is not None:
@@ -363,6 +391,36 @@ class CachedLatents(LatentSource):
     def _spread(self, among: Sequence[int], count: int) -> Tensor:
         found = [self._latent(n, i, lambda _: None) for i, n in enumerate(spread(among, count))]
         return torch.stack([mean for mean, *_ in found])
+
+
+def keep_sides(folder: Path, index: ShardIndex) -> None:
+    """Store the side of each held-out latent, since its clips may be deleted later."""
+    sides = dict(zip(clip_ids(index), sides_of(index).tolist(), strict=True))
+    with suppress(ConfigError):  # latents that do not name their clips are not divided
+        ids = LatentDataset(folder).clip_ids().tolist()
+        write_json(folder / SIDES, {"sides": [sides.get(one, VALIDATION) for one in ids]})
+
+
+def cached_division(config: RunConfig, latents: LatentDataset) -> Division | None:
+    """The held-out latents that a run scores; see :func:`training_division`."""
+
+    def facts() -> tuple[NDArray[np.int64], NDArray[np.bool_], list[int]]:
+        ids: list[int] = []
+        with suppress(ConfigError):  # a damaged shard is left out where it is read
+            ids = latents.clip_ids().tolist()
+        sides, trained = np.full(len(latents), VALIDATION), np.zeros(len(latents), bool)
+        if (index := clips_of(latents.folder)) is not None:
+            known, is_trained = np.array(clip_ids(index)), trained_in(config, LATENTS, index)
+            if ids:
+                trained = np.isin(ids, known[is_trained])
+                sides[np.isin(ids, known[sides_of(index) == TEST])] = TEST
+        if (path := latents.folder / SIDES).is_file():
+            with expected_form(path):
+                sides[:] = read_object(path)["sides"]
+        return sides, trained, ids
+
+    digest = file_digest(latents.folder / STATISTICS)
+    return training_division(config, LATENTS, str(latents.folder), facts, of=digest)
 
 
 def spread(among: Sequence[int], count: int) -> list[int]:

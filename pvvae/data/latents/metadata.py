@@ -14,13 +14,18 @@ from torch import Tensor, nn
 
 from arch.interface import PeerConfig
 from arch.layers.devices import to_device
+from arch.ranges import TileKey
 from pvvae import config as codec
-from pvvae.config.reading import expected_form
+from pvvae import distributed
+from pvvae.config.reading import expected_form, read_object
 from pvvae.errors import ConfigError, shown
-from pvvae.run.folder import read_config
+from pvvae.files import write_json
+from pvvae.run.folder import is_begun, is_run, read_config
 from pvvae.run.trust import check_stored_vae
 
 STATISTICS = "stats.json"
+TILES = ".tiles.json"
+"""In a run that encodes clips: what its ``tile=auto`` came to."""
 HEADER = 2**16
 """Bytes that are read ahead to cover a shard's header. Ours: 1,000 channels need 50 KB."""
 FLOATS = frozenset(("F16", "BF16", "F32", "F64"))
@@ -246,6 +251,25 @@ def encoder_digest(encoder: nn.Module) -> str:
         digest.update(f"{name} {whole.dtype} {tuple(whole.shape)}\n".encode())
         digest.update(whole.reshape(-1).view(torch.uint8).numpy().data)
     return digest.hexdigest()
+
+
+def keep_tile(run: Path, tile: TileKey) -> TileKey:
+    """Store the tiles in which a run encodes, or return those that it began with; collective."""
+
+    def kept() -> TileKey:
+        if not is_begun(run):
+            write_json(run / TILES, {"tile": tile})
+        return tile_of_latents(run)
+
+    return distributed.from_main(kept)
+
+
+def tile_of_latents(run: Path) -> TileKey:
+    """The tiles in which a run has encoded its clips; None for whole frames."""
+    tile: TileKey = read_config(run).get("tile") if is_run(run) else None
+    if tile == "auto":
+        tile = read_object(run / TILES)["tile"] if (run / TILES).is_file() else None
+    return tile
 
 
 def vae_of_latents(run: Path) -> str | PeerConfig:

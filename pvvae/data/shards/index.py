@@ -157,6 +157,10 @@ class ShardIndex:
         """A field of :class:`Sample` for all samples; text is UTF-8 bytes."""
         return self._contents.columns[name]
 
+    def mark_sides(self, sides: NDArray[np.int64]) -> None:
+        """Set the column ``side`` in memory, so that what is made of these samples inherits it."""
+        self._contents = replace(self._contents, columns={**self._contents.columns, "side": sides})
+
     def videos(self) -> NDArray[np.bytes_]:
         """A name for each sample's source video, which different videos never share.
 

@@ -43,7 +43,7 @@ from pvvae.metrics.fvd import kernel_distance
 from pvvae.metrics.inception_score import C3D, I3D_K400, InceptionScore
 from pvvae.metrics.intervals import jackknife_interval, mean_interval
 from pvvae.metrics.per_frame import GROUP, PerFrame
-from pvvae.metrics.pixel_errors import with_inflation
+from pvvae.metrics.pixel_errors import psnr_protocol, without_trivial
 from pvvae.metrics.results import FRAME_PROTOCOL, Results, Value
 from pvvae.metrics.score_catalog import SCORES
 from pvvae.metrics.weight_catalog import LPIPS_ALEX
@@ -230,7 +230,9 @@ def _frames(
         "psnr_predicted": slice(question.observed, None),
     }
     for name, part in {"psnr": slice(None), **parts}.items():
-        found.metrics |= with_inflation(found.metrics, name, rows, seed=question.seed, frames=part)
+        found.metrics |= without_trivial(found.metrics, name, rows, seed=question.seed, frames=part)
+    if "psnr" in curves:
+        found.protocol["psnr"] = psnr_protocol(rows)
     if curves:
         found.facts |= {"curves": curves, "flicker": flicker}
     if "lpips" in curves:

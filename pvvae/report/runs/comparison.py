@@ -39,6 +39,7 @@ from pvvae.report.tables.table import (
 )
 from pvvae.run.folder import is_run, read_config
 from pvvae.run.inputs import inputs_of
+from pvvae.run.scored import reported
 
 SOURCES = (RECONSTRUCTION, GENERATION, REBUILDING, TRAINING)
 """Outputs whose results are compared."""
@@ -180,7 +181,7 @@ def _results_below(folder: Path) -> dict[str, dict[str, Any]]:
 
 
 def _last_held_out(record: RunRecord) -> dict[str, dict[str, Any]]:
-    lines = [line for line in record.metrics if line["kind"] == "held_out"]
+    lines = [reported(line) for line in record.metrics if line["kind"] == "held_out"]
     if not lines:
         return {}
     last, path, metrics = lines[-1], record.folder / VALIDATION_FILE, {}

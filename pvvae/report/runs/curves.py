@@ -14,6 +14,7 @@ from matplotlib import ticker
 from matplotlib.figure import Figure
 
 from pvvae.files import write_text
+from pvvae.metrics.results import FVD_FEATURES
 from pvvae.metrics.score_catalog import BALL_SCORES, ENDS, HELD_OUT, SCORES, plugin_labels
 from pvvae.pages.svg import (
     AMBER,
@@ -27,6 +28,7 @@ from pvvae.pages.svg import (
 )
 from pvvae.report.runs.run_records import RunGroup, find_groups
 from pvvae.report.tables.scores import BY_FLOW, RECONSTRUCTION, SUPERSEDED, at
+from pvvae.run.data_seen import value_at
 from pvvae.run.declarations import stage_order
 from pvvae.vae import TERM_PREFIX
 
@@ -210,8 +212,18 @@ def stage_plots(groups: Sequence[RunGroup], stage: str) -> list[tuple[str, str]]
         if any(value for s in series for value in s.y):
             svg = draw(series, name=f"{stage}-{panel.name}", xlabel="step", log=panel.log)
             dashed = any(one.drawn == "floor" for one in series)
-            plots.append((panel.title if dashed else panel.title.partition("; dashed")[0], svg))
+            title = panel.title if dashed else panel.title.partition("; dashed")[0]
+            plots.append((title.replace("FVD of samples", _fvd(groups, stage)), svg))
     return plots + _metric_plots(groups, stage)
+
+
+def _fvd(groups: Sequence[RunGroup], stage: str) -> str:
+    """What the FVD of a stage's validation is called, with the number of its samples if few."""
+    records = [one for group in groups if (one := group.of(stage))]
+    counts = [value_at(one.config, "early.num") for one in records]
+    counts += [line.get("samples") for one in records for line in one.metrics if "fvd" in line]
+    fewest = min(filter(None, counts), default=FVD_FEATURES)
+    return f"FVD of {fewest} samples" if fewest < FVD_FEATURES else "FVD of samples"
 
 
 def _metric_plots(groups: Sequence[RunGroup], stage: str) -> list[tuple[str, str]]:

@@ -4,6 +4,7 @@ from collections.abc import Callable, Sequence
 from html import escape
 
 from pvvae.metrics.closing_line import LEAST_MOTION, verdict
+from pvvae.metrics.results import FVD_FEATURES
 from pvvae.report.runs.controls import control_verdicts
 from pvvae.report.runs.run_records import RunGroup, RunRecord
 from pvvae.report.tables.result_files import above_mean_frame, against_repeating
@@ -16,6 +17,7 @@ from pvvae.report.tables.scores import (
     at,
     number,
 )
+from pvvae.run.scored import in_words, scored_on
 
 FEW_CLIPS = 2048
 """The paper's number of clips for FVD (section 4.1); below it the page warns."""
@@ -49,11 +51,11 @@ def summary(groups: Sequence[RunGroup]) -> str:
     """The first paragraphs of the page."""
     everyone, groups = groups, [group for group in groups if not group.memorises]
     if len(groups) >= MANY:
-        said = (_best(groups), _notes(groups, "psnr"), _losses(groups))
+        said = (_best(groups), _notes(groups, "psnr"), _scored(groups), _losses(groups))
         return f"<p>This report compares {len(groups)} networks. {' '.join(filter(None, said))}</p>"
     paragraphs = [
         [_trained(everyone)],
-        [_validated(groups), _rebuilt(groups), _notes(groups, "psnr")],
+        [_validated(groups), _rebuilt(groups), _notes(groups, "psnr"), _scored(groups)],
         [_predicted(groups), _predicted_motion(groups)],
         [_generated(groups)],
         [_losses(groups)],
@@ -71,7 +73,12 @@ def _best(groups: Sequence[RunGroup]) -> str:
             False,
             "{:+z.1%}",
         ),
-        ("lowest FVD", lambda found: number(found, GENERATION, "fvd"), False, "{:,.0f}"),
+        (
+            f"lowest {_fvd(groups)}",
+            lambda found: number(found, GENERATION, "fvd"),
+            False,
+            "{:,.0f}",
+        ),
     )
     sentences = []
     for words, read, higher, form in scores:
@@ -291,12 +298,23 @@ def _generated(groups: Sequence[RunGroup]) -> str:
             parts.append(f"<b>{fvd:,.0f}</b> for {name(group)}")
     if not parts:
         return ""
-    clips = _first(groups, lambda g: g.results(GENERATION).get("counts", {}).get("samples"))
     floor = _first(groups, lambda g: g.results(GENERATION).get("floor", {}).get("fvd"))
     beside = f" Between two halves of the real clips, it is {floor:,.0f}." if floor else ""
-    few = isinstance(clips, int) and clips < FEW_CLIPS
-    warning = f" With only {clips} samples, it is noisy and not comparable with published values."
-    return f"The FVD of the samples is {_listed(parts)}.{beside}{warning if few else ''}"
+    return f"The {_fvd(groups)} is {_listed(parts)}.{beside}"
+
+
+def _fvd(groups: Sequence[RunGroup]) -> str:
+    """What the FVD of the samples is called, with their number if they are few."""
+    clips = _first(groups, lambda g: g.results(GENERATION).get("counts", {}).get("samples"))
+    is_few = isinstance(clips, int) and clips < FVD_FEATURES
+    return f"FVD of {clips} samples" if is_few else "FVD of the samples"
+
+
+def _scored(groups: Sequence[RunGroup]) -> str:
+    """Which held-out videos the runs have scored."""
+    records = (one for group in groups for one in group.records if not one.damage)
+    scoring = (one for one in records if one.results or verdict(one.metrics))
+    return in_words({name for one in scoring for name in scored_on(one.folder)})
 
 
 def _first(

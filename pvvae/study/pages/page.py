@@ -1,12 +1,14 @@
 """The page of a study: its answer first, then tables, figures, every run, and how to repeat it."""
 
 from collections.abc import Sequence
+from dataclasses import replace
 from html import escape
 from pathlib import Path
 
 from matplotlib import ticker
 
 from pvvae.report.tables.grid import Grid, GridCell, line_of
+from pvvae.run.scored import in_words
 from pvvae.study.analysis import Analysis, analyse, control_warnings, weak_row_warnings
 from pvvae.study.answers.claims import is_seen
 from pvvae.study.answers.cost_comparison import without_short_controls
@@ -192,6 +194,9 @@ def write_study_page(
     Raises:
         ConfigError: if the files cannot be written.
     """
+    sound = (one for one in outcomes if one.values and not one.stale)
+    scored = {name for one in sound for name in one.scored or ["all"] * one.former_defaults}
+    study = replace(study, note=f"{study.note} {in_words(scored)}".strip())
     if isinstance(study, LawStudy):
         return write_law_page(study, outcomes, folder, command=command)
     analysis = analyse(study, outcomes, command=command)

@@ -12,7 +12,8 @@ from pvvae.config.reading import expected_form, read_object
 from pvvae.errors import ConfigError
 from pvvae.metrics.score_catalog import PLUGIN_PREFIX, plugin_labels
 from pvvae.run.data_seen import index_digest, value_at
-from pvvae.run.folder import device_hours, read_metrics, training_seconds
+from pvvae.run.folder import device_hours, is_run, read_metrics, training_seconds
+from pvvae.run.scored import TEST, VALIDATION, scored_on
 from pvvae.stored.steps import TRAINING_SECONDS
 from pvvae.study.outcomes import (
     Outcome,
@@ -107,7 +108,7 @@ def found_now(
         return _unfinished(study, cell, journal)
     other = why_another(cell, study)
     if other:
-        return _failed(cell, other)
+        return _failed(study, cell, other)
     found = _found(study, cell, journal, flops)
     return _with_known(found, earlier_outcome(Path(study.folder), cell))
 
@@ -135,7 +136,7 @@ def _unfinished(study: Study, cell: Trial, journal: Journal) -> Outcome | None:
     """Outcome of an unfinished cell: a failure, or its earlier outcome marked stale; else None."""
     failed = _failure(cell, journal)
     if failed:  # a current failure says more than that older values are stale
-        return _failed(cell, failed)
+        return _failed(study, cell, failed)
     earlier = earlier_outcome(Path(study.folder), cell)
     stale = "" if earlier is None else why_stale(study, cell, earlier)
     return replace(earlier, stale=stale) if earlier is not None and stale else None
@@ -153,8 +154,11 @@ def _with_known(found: Outcome, earlier: Outcome | None) -> Outcome:
     return replace(found, costs={**hours, **found.costs}, machine=found.machine or earlier.machine)
 
 
-def _failed(cell: Trial, why: str) -> Outcome:
-    return Outcome(arm=cell.arm, seed=cell.seed, runs=_runs(cell), failed=why)
+def _failed(study: Study, cell: Trial, why: str) -> Outcome:
+    former = bool(study.former_defaults)
+    return Outcome(
+        arm=cell.arm, seed=cell.seed, runs=_runs(cell), failed=why, former_defaults=former
+    )
 
 
 def _failure(cell: Trial, journal: Journal) -> str:
@@ -182,6 +186,7 @@ def _found(study: Study, cell: Trial, journal: Journal, flops: Flops | None) -> 
     wanted = study.answer.kind == "pareto" or study.answer.x == "flops" or network is not None
     if (wanted or budgeted) and flops is not None and (spent := flops(cell)) is not None:
         costs["flops"] = spent
+    scored = {one for measure in measures.values() for one in _scored(measure, cell)}
     return Outcome(
         arm=cell.arm,
         seed=cell.seed,
@@ -217,10 +222,31 @@ def _found(study: Study, cell: Trial, journal: Journal, flops: Flops | None) -> 
             for stage, task in cell.runs.items()
             if not task.folder.name.endswith(task.address[:DIGITS])
         },
+        clips={name: n for name, m in measures.items() if (n := _fvd_clips(m, cell))},
+        scored=() if study.former_defaults and not study.score_on else tuple(sorted(scored)),
+        former_defaults=bool(study.former_defaults),
         runs=_runs(cell),
         latent=network.latent if network else "",
         machine=journal.machine([task.address for task in cell.runs.values()]),
     )
+
+
+def _scored(measure: MeasureEntry, cell: Trial) -> set[str]:
+    run = cell.runs[measure.stage].folder
+    return scored_on(run) if measure.of != "train" and is_run(run) else set()
+
+
+def _fvd_clips(measure: MeasureEntry, cell: Trial) -> int | None:
+    """The number of clips that a measure compares, if it is an FVD."""
+    from pvvae.metrics.results import fvd_clips, is_fvd  # imports numpy
+
+    task = cell.runs[measure.stage]
+    if not is_fvd(measure.value):
+        return None
+    if measure.of is None:
+        return fvd_clips(_results(task.folder / RESULTS))
+    fewer = _curve(ValueReference(stage=measure.stage, value="samples", of=measure.of), cell)
+    return int(fewer[-1][1]) if fewer else value_at(task.plain, "early.num")
 
 
 def _labels(measure: MeasureEntry, cell: Trial) -> dict[str, str]:
@@ -343,10 +369,17 @@ def _at(plain: Mapping[str, Any], value: str) -> Any:
 
 
 def _curve(reading: ValueReference, cell: Trial) -> tuple[Point, ...]:
-    lines = read_metrics(cell.runs[reading.stage].folder, reading.of)
-    name = reading.value
-    if reading.fallback and not any(name in line for line in lines):
-        name = reading.fallback
+    """A logged value by step; that of the test videos, unless the measure names another."""
+    task = cell.runs[reading.stage]
+    lines = read_metrics(task.folder, reading.of)
+    # With the key `validation`, a study names the values of both sides as they are logged.
+    first = "" if task.plain.get("validation") else TEST
+    names = [
+        name
+        for value in filter(None, (reading.value, reading.fallback))
+        for name in (first + value, value, value.removeprefix(TEST).removeprefix(VALIDATION))
+    ]
+    name = next((one for one in names if any(one in line for line in lines)), reading.value)
     return tuple(
         (float(line["step"]), float(line[name]))
         for line in lines

@@ -17,6 +17,7 @@ from pvvae.errors import ConfigError
 from pvvae.run.folder import is_run
 from pvvae.run.inputs import MODULES, changed_inputs, recorded_modules
 from pvvae.run.resume import FREE_KEYS, FREE_WITHIN, bound
+from pvvae.run.scored import SCORE_ON
 from pvvae.stored.hashes import without_later_keys
 from pvvae.study.outcomes import Arm, arm_name, is_any_complete, plain_name
 from pvvae.study.spec import variations
@@ -244,10 +245,14 @@ class _Expander:
 
         sets = self._sets_of(arm, stage)
         plain = self._resolved(stage, arm, {}, sets)[0]
-        clips, on_split, encoding = self._split(stage, arm, plain)
-        runs[stage + variations.SPLIT] = made(variations.SPLIT, {"clips": clips})
-        if encoding is not None:
-            runs[stage + variations.LATENTS] = made(variations.LATENTS, encoding)
+        clips, on_split, encoding, has_held_out = self._split(stage, arm, plain)
+        if has_held_out and plain[SCORE_ON] != "all":
+            on_split = {SCORE_ON: "validation", "validation": plain.get("validation")}
+        else:  # these few clips only rank the rates, so ``init`` may have seen them
+            on_split |= {SCORE_ON: "all"}
+            runs[stage + variations.SPLIT] = made(variations.SPLIT, {"clips": clips})
+            if encoding is not None:
+                runs[stage + variations.LATENTS] = made(variations.LATENTS, encoding)
         changes = variations.shortened(entry, plain, quick=self._study.quick_sweeps) | on_split
         rest = {k: v for k, v in sets.items() if k not in changes and k != variations.RATE}
         rates = variations.grid(entry, plain)
@@ -281,14 +286,14 @@ class _Expander:
 
     def _split(
         self, stage: str, arm: Arm, plain: Mapping[str, Any]
-    ) -> tuple[str, Sets, Sets | None]:
-        """The clips that a stage learns from, its overrides for learning from their split, and
-        those for encoding that split, if it reads cached latents."""
+    ) -> tuple[str, Sets, Sets | None, bool]:
+        """The clips that a stage learns from, its overrides for learning from their split, those
+        for encoding that split if it reads cached latents, and whether it has held-out clips."""
         latents = plain.get("latents")
-        if "optimizer" in plain and "data" in plain:
-            return plain["data"]["train"], variations.split_sets(stage, "data."), None
-        if "optimizer" in plain and isinstance(latents, Mapping):
-            return latents["train"], variations.split_sets(stage, "latents."), None
+        for key in ("data", "latents") if "optimizer" in plain else ():
+            if isinstance(own := plain.get(key), Mapping):
+                on_split = variations.split_sets(stage, f"{key}.")
+                return own["train"], on_split, None, bool(own.get("held_out"))
         source = next(references(latents), "")
         if "optimizer" not in plain or not (source and self._study.stages[source].config):
             raise ConfigError(
@@ -296,10 +301,11 @@ class _Expander:
                 "another stage, since it takes its validation clips from them; remove it"
             )
         sets = {CONFIG: self._study.stages[source].config} | self._sets_of(arm, source)
-        clips = plain.get("subset") or self._resolved(source, arm, {}, sets)[0]["train"]
+        encoded = self._resolved(source, arm, {}, sets)[0]
+        clips, has_held_out = plain.get("subset") or encoded["train"], bool(encoded.get("held_out"))
         sets = {key: value for key, value in sets.items() if key != "seed"}
         on_split = {"latents": f"${stage}{variations.LATENTS}", "subset": None}
-        return clips, on_split, sets | variations.split_sets(stage, "")
+        return clips, on_split, sets | variations.split_sets(stage, ""), has_held_out
 
     def _task(
         self,

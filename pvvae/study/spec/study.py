@@ -28,6 +28,7 @@ from arch.ranges import Count, Number, Positive, Range, Seed
 from pvvae import config as codec
 from pvvae.config.layers import overlap
 from pvvae.errors import ConfigError, prefixed
+from pvvae.run.scored import ScoreOn
 from pvvae.study.outcomes import Arm, arm_name
 from pvvae.study.spec.entries import (
     FLOPS,
@@ -148,6 +149,12 @@ class DeclaredStudy:
     quick_sweeps: bool = False
     """Whether sweeps are short, and take their best rate even at the edge of their grid, as suits a
     rehearsal."""
+    score_on: ScoreOn | None = None
+    """The value of every stage's ``score_on``; ``validation`` makes a pilot that never sees the
+    test videos."""
+    former_defaults: bool | None = None
+    """Whether stages default to ``score_on=all``, ``psnr_frames=all`` and ``tile=null``; null is
+    true if the study began so."""
     exact_scores: bool = True
     """Whether the path error takes the place of a shipped study's gFVD on ``videos=toy:balls``."""
 

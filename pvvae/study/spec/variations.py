@@ -1,8 +1,8 @@
 """A stage at other lengths, widths and learning rates.
 
-For a stage NAME with ``sweep``, NAME_split sets a tenth of its training videos aside, and
-NAME_sweep trains on the others at each rate. A denoiser's cached latents are encoded again
-from that split, in NAME_latents. So no sweep sees the held-out clips that a study reports.
+For a stage NAME with ``sweep``, NAME_sweep trains at each rate, and scores only the validation
+videos. If the stage has none, NAME_split sets a tenth of its training videos aside in their place.
+A denoiser's cached latents are then encoded again from that split, in NAME_latents.
 """
 
 import itertools

@@ -32,6 +32,7 @@ RATES = [1e-4, 1e-3, 1e-2]
 def plain(plain):
     plain["stages"]["vae"]["sweep"] = {"rates": RATES, "share": 0.5}
     plain["stages"]["vae"]["set"] |= {"steps": 4, "optimizer.warmup": 2}
+    plain["score_on"] = "all"  # without validation videos, a sweep sets training videos aside
     return plain
 
 

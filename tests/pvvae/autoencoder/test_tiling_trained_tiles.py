@@ -77,22 +77,15 @@ def test_default_tiles_are_used_only_where_they_help(name, frame, is_tiled):
     assert torch.equal(model.decode(z).sample, whole) != is_tiled
 
 
-@pytest.mark.parametrize("method", ["encode", "decode"])
-def test_whole_frames_that_are_too_large_are_warned_of_once(method):
-    model, quiet = vit(), vit()
-    quiet.disable_tiling()
-    given = WIDE if method == "encode" else torch.zeros(1, 24, 1, 4, 14)
-    with warnings.catch_warnings(record=True) as caught:
-        warnings.simplefilter("always")
-        model(WIDE[..., :64])
-        quiet(WIDE)
-        assert not caught
-        for _ in range(2):
-            getattr(model, method)(given)
-    (warning,) = caught
-    assert "32x112 exceed this Transformer's training crops of 64x64" in str(warning.message)
-    assert "enable_tiling()" in str(warning.message)
-    assert warning.filename == __file__
+def test_frames_that_are_too_large_are_cut_into_tiles_unless_those_are_turned_off():
+    model, tiled, whole = vit(), vit(), vit()
+    tiled.enable_tiling(64, 16)
+    whole.disable_tiling()
+    with warnings.catch_warnings(action="error"):
+        wider = WIDE[:1].repeat(1, 1, 1, 1, 3)
+        assert torch.equal(model(wider).sample, tiled(wider).sample)
+        assert not torch.equal(model(wider).sample, whole(wider).sample)
+        assert torch.equal(model(WIDE[..., :64]).sample, whole(WIDE[..., :64]).sample)
 
 
 def test_an_export_without_sizes_says_so(tmp_path):
@@ -104,13 +97,16 @@ def test_an_export_without_sizes_says_so(tmp_path):
         with_tile_key(model.vae, str(tmp_path), "trained", frame=(32, 112))
 
 
-def test_a_stage_s_key_warns_or_tiles(capsys):
+def test_a_stage_s_key_chooses_the_tiles(capsys):
     vae = load_vae(Path("box:vit"))
     assert with_tile_key(vae, "box:vit", None, frame=(64, 64)) is vae
     assert with_tile_key(vae, "box:vit", "trained", frame=(64, 64)) is vae
     assert capsys.readouterr().err == ""
     assert with_tile_key(vae, "box:vit", None, frame=(32, 112)) is vae
-    assert "set tile=trained" in capsys.readouterr().err
+    assert with_tile_key(vae, "box:vit", "auto", frame=(64, 64)) is vae
+    assert isinstance(
+        with_tile_key(vae, "box:vit", "auto", frame=(176, 320)).backbone, TiledBackbone
+    )
     tiled = with_tile_key(vae, "box:vit", "trained", frame=(32, 112))
     assert isinstance(tiled.backbone, TiledBackbone)
     model = vit()

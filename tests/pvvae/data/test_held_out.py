@@ -13,6 +13,7 @@ from pvvae.data.shards.decoding import read_clip
 from pvvae.data.shards.index import ShardIndex
 from pvvae.data.video.video import write_video
 from pvvae.errors import ConfigError
+from pvvae.run.run import RunConfig
 from pvvae.vae.validation import HeldOutConfig
 
 
@@ -47,7 +48,8 @@ def test_a_vae_is_measured_at_the_rate_that_it_learns(rate, every, mixed):
         buckets=(Bucket(frames=5, height=32, width=32, batch=1),),
         **rate,
     )
-    clips = HeldOutConfig(frames=5, height=32, width=32).open(data)
+    run = RunConfig(run="unused", score_on="all")
+    clips, _ = HeldOutConfig(frames=5, height=32, width=32).open(run, data)
     assert clips is not None
     whole = read_clip(mixed, mixed.column("source").tolist().index(b"a.mp4"), frames=25)
     assert np.array_equal(clips[0].frames, whole[::every][:5])

@@ -26,7 +26,7 @@ def spoil(clips: HeldOutClips, *numbers: int) -> None:
 def test_they_are_read_once_and_those_that_cannot_be_are_named_once(clips, capsys, workers):
     wanted = [clip.frames for clip in clips]
     spoil(clips, 1, 4)
-    kept = ValidationClips(frames_of(clips, workers=workers), count=8, sp_size=1)
+    kept = ValidationClips(frames_of(clips, workers=workers), numbers=range(8), sp_size=1)
     for shard in clips.index.shards:
         (clips.index.folder / shard.name).unlink()
     assert len(kept) == 6
@@ -38,11 +38,11 @@ def test_they_are_read_once_and_those_that_cannot_be_are_named_once(clips, capsy
 
 def test_those_beyond_the_count_are_not_looked_at(clips, capsys):
     spoil(clips, 3)
-    assert len(ValidationClips(frames_of(clips, workers=0), count=3, sp_size=1)) == 3
+    assert len(ValidationClips(frames_of(clips, workers=0), numbers=range(3), sp_size=1)) == 3
     assert capsys.readouterr().err == ""
 
 
 def test_with_most_of_them_lost_nothing_is_measured(clips):
     spoil(clips, 0, 1, 2, 3, 4)
     with pytest.raises(ConfigError, match=r"^5 of 8 clips cannot be read; the first: "):
-        ValidationClips(frames_of(clips, workers=0), count=8, sp_size=1)
+        ValidationClips(frames_of(clips, workers=0), numbers=range(8), sp_size=1)

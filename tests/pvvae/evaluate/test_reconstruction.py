@@ -151,6 +151,8 @@ def test_flat_frames_that_inflate_the_psnr_are_counted_and_left_out(examiner):
     x[:, :, :4] = in_8_bits(torch.zeros(()))
     row, _ = examiner.examine(x, number=0, latent=False)
     metrics = summarise([row], frames=17, group=4, fvd_frames="all", seed=0).metrics
-    assert metrics["psnr"].value == pytest.approx(float(row["psnr"].mean()))
-    assert metrics["psnr_nontrivial"].value == pytest.approx(float(row["psnr"][0, 4:].mean()))
+    assert metrics["psnr"].value == pytest.approx(float(row["psnr"][0, 4:].mean()))
+    every = summarise([row], frames=17, group=4, fvd_frames="all", seed=0, psnr_frames="all")
+    assert every.metrics["psnr"].value == pytest.approx(float(row["psnr"].mean()))
+    assert "frames" not in every.protocol["psnr"]
     assert "(4 of 17)" in metrics["psnr"].note and "(4 of 9)" in metrics["psnr_observed"].note

@@ -55,6 +55,8 @@ def test_a_new_run_folder_says_what_it_is(folder: Path) -> None:
         "plugins": [],
         "tracking": {"wandb": "disabled", "trackio": False, "project": "pvvae"},
         "accept_data": None,
+        "score_on": "test",
+        "psnr_frames": "nontrivial",
         "lr": 5e-5,
         "steps": 10,
     }
@@ -152,6 +154,7 @@ def test_keys_that_change_no_result_may_change(folder: Path) -> None:
 
 
 PLAIN = {
+    "score_on": "test",
     "stage": "predictive",
     "steps": 10,
     "data": {"train": "a", "workers": 0, "flip": 0.5},
@@ -331,7 +334,7 @@ def shaped(micro_batches, batch, height=32):
     ],
 )
 def test_micro_batches_may_change_if_the_step_keeps_its_size(tmp_path, then, now, refusal):
-    plain = {"stage": "predictive", "init": None}
+    plain = {"stage": "predictive", "init": None, "score_on": "test"}
     (tmp_path / "checkpoints/step_00000002").mkdir(parents=True)
     (tmp_path / "config.yaml").write_text(yaml.safe_dump(plain | then))
     with pytest.raises(ConfigError, match=refusal) if refusal else nullcontext():

@@ -10,7 +10,10 @@ from pvvae.stored import steps
 from pvvae.stored.hashes import OURS
 
 JOB = {"job": "7", "needs": [], "when": "afterany", "sbatch": ["job.sh"]}
+FORMER = {"score_on": "all", "psnr_frames": "all", "tile": None}
 FIXTURES = {
+    steps.undivided: ({"stage": "latte"}, {"stage": "latte"} | FORMER),
+    steps.undivided_outcome: ({}, {"former_defaults": True}),
     steps.equal_shares: ({"stage": "generate"}, {"stage": "generate", "class_shares": "equal"}),
     steps.first_windows: (
         {"stage": "extract_latents"},
@@ -36,9 +39,9 @@ FIXTURES = {
     steps.without_prefix: ({"vae.pad": 1, "mean": 2}, {"pad": 1, "mean": 2}),
 }
 TODAY = [
-    ("run_config", {"stage": "generate", "class_shares": "data"}),
-    ("run_config", {"stage": "extract_latents", "windows": "all"}),
-    ("run_config", {"stage": "latte"}),
+    ("run_config", {"stage": "generate", "class_shares": "data", "score_on": "test"}),
+    ("run_config", {"stage": "extract_latents", "windows": "all", "score_on": "test"}),
+    ("run_config", {"stage": "latte", "score_on": "test"}),
     ("provenance", {"stops_collapse": True, "clean_average": True}),
     ("data_facts", {"planar_crops": True}),
     ("jobs", {"vae": JOB}),
@@ -74,8 +77,8 @@ def test_the_release_that_wrote_a_file(text, release, tmp_path):
 
 def test_a_run_config_is_read_in_todays_form(tmp_path):
     (tmp_path / "config.yaml").write_text("stage: generate\n")
-    assert read_config(tmp_path) == {"stage": "generate", "class_shares": "equal"}
-    assert read_config(tmp_path, as_written=True) == {"stage": "generate"}
+    assert read_config(tmp_path) == {"stage": "generate", "class_shares": "equal"} | FORMER
+    assert read_config(tmp_path, as_written=True) == {"stage": "generate"} | FORMER
 
 
 def test_deviations_come_from_the_latents_if_these_are_still_the_same():

@@ -49,8 +49,8 @@ def test_a_clip_in_half_precision_is_the_same_target():
     assert torch.equal(to_pixels(to_uint8(x.to(torch.bfloat16))), x)
 
 
-def test_a_validation_logs_the_psnr_without_a_black_clip(tmp_path):
+def test_a_validation_logs_the_psnr_without_a_black_clip():
     black = {"psnr": torch.tensor([60.0, 60.0]), "flat": torch.tensor([True, True])}
     plain = {"psnr": torch.tensor([24.0, 26.0]), "flat": torch.tensor([False, False])}
-    assert _nontrivial([black, plain], tmp_path, step=0) == {"psnr_nontrivial": 25.0}
-    assert _nontrivial([plain], tmp_path, step=0) == {}
+    assert _nontrivial([black, plain]) == {"psnr": 25.0}
+    assert _nontrivial([plain]) == {}

@@ -116,7 +116,7 @@ def test_psnr_alone_gives_the_flicker_whichever_frame_is_worse(worse, tmp_path, 
 
 
 @pytest.mark.parametrize("level", [0, 16, 250, "exact", "plain"])
-def test_psnr_is_also_given_without_flat_or_exact_frames(level, tmp_path, capsys):
+def test_the_psnr_leaves_out_flat_or_exact_frames(level, tmp_path, capsys):
     real = np.random.default_rng(0).integers(0, 200, (17, 16, 16, 3), np.uint8)
     rebuilt = real + 10
     if level == "exact":
@@ -129,6 +129,6 @@ def test_psnr_is_also_given_without_flat_or_exact_frames(level, tmp_path, capsys
         np.save(folder / "0.npy", clip)
     assert cli.main(["metrics", str(a), str(b), "--metrics", "psnr", "--json", str(out)]) == 0
     metrics = json.loads(out.read_text())["metrics"]
-    said = "(4 of 17) inflate the PSNR, which is 28.13 dB without" in capsys.readouterr().out
-    assert said == (metrics["psnr"]["value"] > 30) == (level != "plain")
-    assert metrics["psnr_nontrivial" if said else "psnr"]["value"] == pytest.approx(28.13, abs=0.01)
+    said = "leaves out black, flat or exact frames (4 of 17)" in capsys.readouterr().out
+    assert said == (level != "plain")
+    assert metrics["psnr"]["value"] == pytest.approx(28.13, abs=0.01)

@@ -171,9 +171,11 @@ def test_what_is_told_to_end_leaves_nothing_half_written_and_says_so(
     assert [path.name for path in folder.iterdir()] == ["in.mp4"]
 
 
-def test_a_black_leader_is_said_to_inflate_the_psnr(tmp_path, capsys):
+def test_the_psnr_leaves_out_a_black_leader(tmp_path, capsys):
     frames = np.random.default_rng(0).integers(0, 256, (9, 32, 32, 3), np.uint8)
     frames[:5] = 0
     write_video(video := tmp_path / "in.mp4", frames, fps=FPS)
     assert run("reconstruct", video, tmp_path / "out.mp4", "--run", "box:lapped_cnn") == 0
-    assert "frames (5 of 9) inflate the PSNR" in capsys.readouterr().out
+    said = capsys.readouterr().out
+    assert "leaves out black, flat or exact frames (5 of 9)" in said
+    assert float(said.partition("PSNR ")[2].split()[0]) < 40

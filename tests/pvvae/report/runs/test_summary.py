@@ -25,8 +25,7 @@ def test_the_first_words_say_what_was_trained_on_what_and_how_it_went(runs, monk
         "On 16 held-out clips of 17 frames of 32 × 32 pixels, cnn reaches a PSNR of 22.50" in text
     )
     assert "10.00 dB above and 6.25 dB above the PSNR of the training set’s mean frame" in text
-    assert "The FVD of the samples is 1,234 for cnn and 1,481 for vit." in text
-    assert "With only 16 samples, it is noisy" in text
+    assert "The FVD of 16 samples is 1,234 for cnn and 1,481 for vit." in text
 
 
 @pytest.mark.parametrize(
@@ -88,7 +87,8 @@ def test_of_many_networks_only_the_best_are_named(runs, tmp_path, monkeypatch):
     shutil.copytree(runs / "cnn", tmp_path / "cnn")
     assert words(tmp_path) == (
         "This report compares 5 networks. cnn has the highest PSNR (22.50 dB). cnn has the lowest "
-        "prediction error relative to a frozen frame (−9.1%). cnn has the lowest FVD (1,234)."
+        "prediction error relative to a frozen frame (−9.1%). cnn has the lowest FVD of 16 samples "
+        "(1,234)."
     )
 
 
