@@ -211,3 +211,8 @@ def known_by_index(seen: Mapping[str, str], fingerprints: Mapping[str, Any]) -> 
     The result has these digests for the inputs that can be recognised in no other way.
     """
     return {key: digest for key, digest in seen.items() if key not in fingerprints}
+
+
+def predates_fingerprints(run: Path) -> bool:
+    """A run at first recorded no inputs, and its config named the VAE that it took by default."""
+    return not (run / "inputs.json").is_file()

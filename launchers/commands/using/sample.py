@@ -11,8 +11,9 @@ from launchers.arguments import GOES_ON, add_command, add_number, number
 from launchers.outputs import NOTE, add_overwrite, check_claim
 from pvvae.errors import ConfigError
 from pvvae.files import can_write, write_text
-from pvvae.run.fingerprints import NAMED, digest_of, recorded
+from pvvae.run.fingerprints import NAMED, digest_of
 from pvvae.run.folder import SAMPLED
+from pvvae.stored.steps import predates_fingerprints
 
 if TYPE_CHECKING:
     from launchers.arguments import Commands
@@ -251,7 +252,7 @@ def _make_room(config: Config, *, overwrite: bool) -> Config:
     from stages import program
 
     work = Path(config.run)
-    unrecorded = is_begun(work) and not recorded(work)
+    unrecorded = is_begun(work) and predates_fingerprints(work)
     shares = config.class_shares
     if is_begun(work):
         shares = read_config(work).get("class_shares", shares)
@@ -259,7 +260,7 @@ def _make_room(config: Config, *, overwrite: bool) -> Config:
         kept = former_settings(work) if is_begun(work) else {}
         kept |= {} if config.tile == "auto" else {"tile": config.tile}
         config = replace(config, class_shares=shares, **kept)
-        if unrecorded and config.vae is None:  # earlier releases wrote the default VAE out
+        if unrecorded and config.vae is None:
             config = replace(config, vae=program.load(work / "config.yaml", [])[1].vae)
         if why := _other_samples(config):
             raise ConfigError(f"{work.parent}: {why}; give --overwrite, or another --out")

@@ -97,6 +97,12 @@ def test_times_of_training_are_used_only_if_all_outcomes_have_them():
     assert steps.timed_alike([new]) == [{"seconds": 5.0}]
 
 
+def test_a_run_without_a_record_of_its_inputs_predates_fingerprints(tmp_path):
+    assert steps.predates_fingerprints(tmp_path)
+    (tmp_path / "inputs.json").write_text('{"inputs": {}}')
+    assert not steps.predates_fingerprints(tmp_path)
+
+
 def test_no_other_code_asks_which_release_wrote_a_file():
     asking = {
         path.relative_to(HOME).as_posix()
