@@ -125,7 +125,14 @@ class EqualCosts(CellSets):
             answer=Answer(kind="table"),
         )
         resolver = self._resolver
-        runs = expand(alone, [SEED], resolver.resolve, sets_of=self._briefly, code_of=resolver.code)
+        runs = expand(
+            alone,
+            [SEED],
+            resolver.resolve,
+            sets_of=self._briefly,
+            code_of=resolver.code,
+            modules_of=resolver.modules,
+        )
         task = runs.cells[0].runs[timed]
         if (name := SECONDS + task.address[:16]) not in self.counts:
             seconds = training_seconds(task.folder) if is_done(task) else {}

@@ -11,6 +11,7 @@ from typing import Any
 from launchers.jobs.command import Command, ConsoleCommand, StageCommand, typed
 from launchers.pipelines.annotations import skipping_unreadable, take_skip_unreadable
 from launchers.recipe import Recipe
+from launchers.studies.code import StudyCode
 from launchers.studies.equal_costs import EqualCosts, with_timing_stages
 from launchers.studies.networks import equal_of, mistake_in_network_file
 from launchers.studies.origins import StatedSets
@@ -37,7 +38,7 @@ from pvvae.metrics.score_catalog import PLUGIN_PREFIX
 from pvvae.plan.measured import is_option
 from pvvae.run.completeness import lost_weights
 from pvvae.run.data_seen import value_at
-from pvvae.run.declarations import PROVENANCE, interface_of, read_provenance
+from pvvae.run.declarations import interface_of, read_provenance
 from pvvae.run.folder import is_begun, is_finished, read_config
 from pvvae.run.outdated import changes_under
 from pvvae.run.resume import (
@@ -51,7 +52,8 @@ from pvvae.run.scored import SCORE_ON
 from pvvae.stored import begun
 from pvvae.stored.runs import MIGRATED, has_former_defaults
 from pvvae.stored.steps import Release, former_defaults
-from pvvae.study.outcomes import OUTCOMES, Arm, read_outcomes
+from pvvae.study.design import stamped_files
+from pvvae.study.outcomes import Arm, read_outcomes
 from pvvae.study.runs.journal import Journal
 from pvvae.study.runs.network_facts import (
     uncounted_networks,
@@ -146,6 +148,7 @@ class StudyRequest:
     """The overrides by which its files are read as an earlier release read them."""
     from_start: Collection[str] = ()
     """The stages whose moving averages begin as the initial weights, as their first runs' did."""
+    versions: StudyCode = field(compare=False, repr=False)
     stated: StatedSets | None = field(default=None, compare=False, repr=False)
     flops: Callable[[Arm, str], float] | None = field(default=None, compare=False, repr=False)
     """A function that counts the training FLOPs of a row's stage."""
@@ -175,7 +178,8 @@ class StudyRequest:
         return completed(changes, sets, "derived", "the study's budget, sweep or law")
 
     def keep_counts(self) -> None:
-        """Store ``counts``, so that the steps stay what they are once runs begin."""
+        """Store ``counts`` and ``versions``, so that steps and hashes stay once runs begin."""
+        self.versions.keep()
         if self.counts:
             write_json(self.folder / BUDGETS, {**self.counts, **formats.stamp()}, shared=True)
 
@@ -322,7 +326,7 @@ def read(
         with suppress(ConfigError):
             words = [*overrides, begun.WITHOUT_FOOTAGE]
             then = _as_begun(path, words, seeds=seeds, only=only)
-            if begun.is_before_footage(_stamped(then.folder)):
+            if begun.is_before_footage(stamped_files(then.folder)):
                 note = begun.note(then.folder, overrides, words)
                 return replace(then, overrides=tuple(overrides), notes=(note, *then.notes))
         return None
@@ -337,12 +341,6 @@ def read(
     return former if former and former.whole.tasks.keys() != asked.whole.tasks.keys() else asked
 
 
-def _stamped(folder: Path) -> list[Path]:
-    """The files that say which releases have worked on a study."""
-    patterns = f"{OUTCOMES}/[!.]*.json", f"{RUNS}/*/*/{PROVENANCE}"
-    return [file for one in patterns for file in folder.glob(one)]
-
-
 def _as_begun(
     path: Path,
     overrides: Sequence[str],
@@ -351,7 +349,7 @@ def _as_begun(
     only: str | Sequence[str] | None,
 ) -> StudyRequest:
     asked = _with_or_without_added(path, overrides, seeds=seeds, only=only)
-    releases = begun.former_releases(_stamped(asked.folder))
+    releases = begun.former_releases(stamped_files(asked.folder))
     if not releases:
         return asked
     runs = _begun_runs(asked.folder)
@@ -482,6 +480,7 @@ def _read(
             sets_of=sets_of,
             find_run=PipelineRuns(study.pipelines).find,
             code_of=resolver.code,
+            modules_of=resolver.modules,
         )
         _check_readings(study, whole)
         _check_plugin_measures(study, whole)
@@ -523,6 +522,7 @@ def _read(
         counts=dict(sets_of.counts),
         flops=sets_of.flops,
         preparations=preparations,
+        versions=resolver.versions,
         from_start=[stage for stage, clean in averages.items() if False in clean],
         stated=stated,
         videos=_scaled_videos(study, recipe),
@@ -533,7 +533,7 @@ def _averages(study: Study, whole: Expansion) -> dict[str, set[bool]]:
     """By stage, whether the averages that it has begun with are free of the initial weights."""
     tasks = [t for t in whole.tasks.values() if has_fixed_decay(t.plain)]
     tasks = [task for task in tasks if not value_at(task.plain, FROM_START)]
-    is_earlier = tasks and begun.former_releases(_stamped(Path(study.folder)))
+    is_earlier = tasks and begun.former_releases(stamped_files(Path(study.folder)))
     found = {task.stage: {False} if is_earlier else set[bool]() for task in tasks}
     for task in tasks:
         if is_begun(task.folder):

@@ -14,6 +14,7 @@ from typing import Any
 
 from launchers import cli
 from launchers.shipped_configs import config_named
+from launchers.studies.code import StudyCode
 from pvvae import config as codec
 from pvvae import formats
 from pvvae.config.reading import read_object
@@ -113,6 +114,8 @@ class Resolver:
         self._files: dict[Path, Mapping[str, Any]] = {}
         self._plugins: dict[tuple[str, str], list[str]] = {}
         self._digests: dict[str, str] = {}
+        self._modules: dict[tuple[str, str], list[str]] = {}
+        self.versions = StudyCode(Path(study.folder))
 
     def resolve(self, stage: str, sets: Sets) -> Mapping[str, Any]:
         """The whole config as plain data."""
@@ -142,6 +145,21 @@ class Resolver:
         for name in set(used) - self._digests.keys():
             self._digests[name] = found.digest if (found := fingerprint(name)) else ""
         return sorted(self._digests[name] for name in used)
+
+    def modules(self, stage: str, sets: Sets) -> list[str]:
+        """The names and versions of the other source files that enter the hash of a stage's run."""
+        from pvvae.run.run import used_modules
+        from stages import program
+
+        entry, key = self._study.stages[stage], (stage, repr(sets))
+        if entry.command is not None:
+            return []
+        used = self._used_plugins(stage, sets)
+        if key not in self._modules and (used or self.versions.may_differ):
+            config = program.decode(self._data(entry, sets), config_path(entry, sets))[1]
+            files = used_modules(config, set(config.plugins) - set(used))
+            self._modules[key] = self.versions.changes_among(files)
+        return self._modules.get(key, [])
 
     def _used_plugins(self, stage: str, sets: Sets) -> list[str]:
         from pvvae.run.run import unused_plugins
@@ -369,7 +387,8 @@ class CellSets:
 
         plain = self._resolver.whole(stage, sets)
         earlier = self._encoders(arm, plain.get("latents"))
-        content = [_counted(one) for one in (plain, *earlier.values())]
+        content: list[Any] = [_counted(one) for one in (plain, *earlier.values())]
+        content += self._resolver.modules(stage, sets)
         name, code = _name_of(content), self._resolver.code(stage, sets)
         if code and (name not in self.counts or self._study.hash_plugins):
             name = _name_of([*content, code])  # an edit of a plugin may change its FLOPs

@@ -15,8 +15,10 @@ from pvvae import formats
 from pvvae.config.reading import expected_form, read_object
 from pvvae.errors import without_passwords
 from pvvae.files import write_text
+from pvvae.run.declarations import PROVENANCE
 from pvvae.run.fingerprints import digest_of
-from pvvae.study.outcomes import Outcome, read_outcomes
+from pvvae.study.outcomes import OUTCOMES, Outcome, read_outcomes
+from pvvae.study.spec.expansion import RUNS, SWEEPS
 from pvvae.study.spec.law_study import LawDesign, LawStudy, ModelSize
 from pvvae.study.spec.study import DeclaredStudy, Study
 
@@ -50,6 +52,12 @@ def stored_design(folder: Path) -> tuple[Study, list[Outcome], str]:
         ]
         study = LawStudy(**keys, designs=designs) if designs else Study(**keys)
         return study, outcomes, str(stored["command"])
+
+
+def stamped_files(folder: Path) -> list[Path]:
+    """The files that say which releases have worked on a study."""
+    patterns = f"{OUTCOMES}/[!.]*.json", f"{SWEEPS}/[!.]*.json", f"{RUNS}/*/*/{PROVENANCE}"
+    return [file for one in patterns for file in folder.glob(one)]
 
 
 def _law_design(plain: Mapping[str, Any]) -> LawDesign:

@@ -564,6 +564,7 @@ def _report(asked: StudyRequest, *, mark: bool = False, out: Path | None = None)
     for path in store_forecasts(asked.reported, outcomes) if out is None else ():
         print(f"{path}: commit this forecast, then add its size to the study to test it")
     if out is None:
+        asked.versions.keep()
         store_design(asked.reported, outcomes, command=asked.again)
     page = write_study_page(asked.reported, outcomes, out or asked.folder, command=asked.again)
     print(page, *answer_of(asked.reported, outcomes), sep="\n")

@@ -116,7 +116,8 @@ def _difference(run: Path, task: Task) -> str:
         now = codec.apply_values(now, {RATE: then["optimizer"].get("lr")})
     lines = codec.differences(_masked(restricted(then, now)), _masked(now))
     if not lines:
-        return "builds on other runs" + (", or has another sweep" if task.sweep else "")
+        what = "builds on other runs" if task.needs else "was made with other code"
+        return what + (", or has another sweep" if task.sweep else "")
     path, _, values = lines[0].partition(": ")
     before, _, after = values.partition(" != ")
     others = len(lines) - 1
