@@ -12,7 +12,6 @@ from arch.ranges import Count, Pixels, TileKey
 from pvvae import config as codec
 from pvvae import distributed
 from pvvae.autoencoder.tiling import with_tile_key
-from pvvae.config.layers import users_values
 from pvvae.data.clip_shape import latent_grid
 from pvvae.data.read_ahead import read_all
 from pvvae.data.video.pixels import to_pixels, to_uint8
@@ -41,10 +40,9 @@ from pvvae.metrics.plugin_scorer import PluginScorer
 from pvvae.metrics.plugins.interface import Metrics, check_metrics
 from pvvae.metrics.results import Results
 from pvvae.pretrained.vae_source import check_trained, open_vae
-from pvvae.run.folder import is_begun
 from pvvae.run.interface import OPTIONAL_WEIGHTS, Input, Interface
 from pvvae.run.items import ItemResults, ResumableItems
-from pvvae.run.resume import CURRENT_CHANGES
+from pvvae.run.resume import is_our_choice
 from pvvae.run.run import Run
 
 SHOWN = 8
@@ -189,13 +187,12 @@ def _continuer(config: Config, backbone: Backbone, generator: Generator) -> Cont
     latte, scale, device = config.latte, generator.scale, distributed.device()
     check_continued(config.known, backbone, groups=scale.shape[1])
     generator.check_history(key="latte")
-    if (learned := generator.facts.history_groups) and config.known not in learned:
-        is_chosen = "known" in users_values(CURRENT_CHANGES.get(), {"known": config.known})
-        if not (is_chosen or is_begun(Path(config.run))):
-            raise ConfigError(
-                f"known: {latte} never learned to continue {config.known} groups; set "
-                f"known={max(learned)}, or known={config.known} to score it all the same"
-            )
+    learned = generator.facts.history_groups
+    if learned and config.known not in learned and is_our_choice("known", Path(config.run)):
+        raise ConfigError(
+            f"known: {latte} never learned to continue {config.known} groups; set "
+            f"known={max(learned)}, or known={config.known} to score it all the same"
+        )
     denoiser = generator.denoiser(average=config.average).to(device)
     if denoiser.num_classes and not generator.facts.null_label:
         raise ConfigError(

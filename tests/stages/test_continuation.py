@@ -63,7 +63,10 @@ def test_an_unlearned_number_of_given_groups_is_scored_only_if_the_user_sets_it(
 ):
     words = ["steps=1", "history=1.0", "history_groups=[1]", f"run={runs}/one"]
     run_stage("latte", shards, runs, *SMALL, *words)
-    with pytest.raises(ConfigError, match="never learned to continue 2 groups; set known=1"):
+    with (
+        CURRENT_CHANGES.set(typed_changes({"num": 3})),
+        pytest.raises(ConfigError, match="never learned to continue 2 groups; set known=1"),
+    ):
         measure(f"latte={runs}/one", "judges=[]")
     with CURRENT_CHANGES.set(typed_changes({"known": 2})):
         assert measure(f"latte={runs}/one", "judges=[]")["future_mse"] > 0
