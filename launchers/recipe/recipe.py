@@ -89,6 +89,8 @@ class Recipe:
     train: str | None = None
     """The prepared training clips of ``videos``."""
     held_out: str | None = None
+    flaws: list[str] = field(default_factory=list)
+    """The user's settings that a study would drop, for which a new one is refused."""
     notes: list[str] = field(default_factory=list)
     """Lines to tell the user."""
     problems: list[str] = field(default_factory=list)

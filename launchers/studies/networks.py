@@ -55,9 +55,9 @@ def equal_of(study: DeclaredStudy) -> str | None:
 
 
 def with_networks(
-    study: DeclaredStudy, variables: Mapping[str, Any], merged: MergedStudy, notes: list[str]
+    study: DeclaredStudy, variables: Mapping[str, Any], merged: MergedStudy, flaws: list[str]
 ) -> DeclaredStudy:
-    """Apply the three variables to a study that declares them, and add any ``notes`` for the user.
+    """Apply the three variables to a study that declares them, and add dropped keys to ``flaws``.
 
     Raises:
         ConfigError: for a wrong value, or a network that cannot be found or read.
@@ -76,7 +76,7 @@ def with_networks(
     entries = ["cnn", "vit"] if entries is None else entries
     entries = entries if isinstance(entries, list | tuple) else str(entries).split(",")
     with prefixed("networks"):
-        study = _with_rows(study, [str(entry).strip() for entry in entries], merged, notes)
+        study = _with_rows(study, [str(entry).strip() for entry in entries], merged, flaws)
     included = [study.include] if isinstance(study.include, str) else study.include
     if rows := [name for name in included if "factors" in study.optional[name]]:
         raise ConfigError(f"include: networks= gives all rows; add {rows[0]} to that list instead")
@@ -87,7 +87,7 @@ def with_networks(
 
 
 def _with_rows(
-    study: DeclaredStudy, entries: list[str], merged: MergedStudy, notes: list[str]
+    study: DeclaredStudy, entries: list[str], merged: MergedStudy, flaws: list[str]
 ) -> DeclaredStudy:
     """One row for each network, followed by those that the user's own file adds."""
     if not any(entries):
@@ -101,7 +101,7 @@ def _with_rows(
     rows: dict[str, dict[str, Sets]] = {}
     plugins = list(study.plugins)
     for entry in entries:
-        label, sets = _row(entry, plugins, notes)
+        label, sets = _row(entry, plugins, flaws)
         if label in rows:
             raise ConfigError(f"two rows would be called {label}; list it once, or rename a file")
         rows[label] = dict.fromkeys(stages, sets)
@@ -127,7 +127,7 @@ def _with_rows(
     )
 
 
-def _row(entry: str, plugins: list[str], notes: list[str]) -> tuple[str, Sets]:
+def _row(entry: str, plugins: list[str], flaws: list[str]) -> tuple[str, Sets]:
     """The name of a network's row and its keys. Plugins that the row needs are added."""
     from arch.interface import BackboneConfig
 
@@ -161,7 +161,10 @@ def _row(entry: str, plugins: list[str], notes: list[str]) -> tuple[str, Sets]:
     label, files = _label(path), config_files(path)
     stated = {key for file in files if file.author == "user" for key in file.data}
     if unused := sorted(map(str, stated - {"backbone", "plugins"})):
-        notes.append(f"networks: only the network of {path} is used, and not {', '.join(unused)}")
+        flaws.append(
+            f"Only the network of {path} is used, and not its {', '.join(unused)}. Move such keys "
+            "to the command line or to a row of your own study."
+        )
     if program.LIKE in section or (base := _scaled_as(str(section["name"]))) is None:
         return label, {NETWORK: str(path)}
     plugins += data["plugins"]

@@ -490,6 +490,7 @@ def _read(
     flaws += unequal_compression(study, whole.cells)
     flaws += unequal_parameters(study, whole.cells) if equal == "parameters" else []
     flaws += unequal_given_frames(study, whole.cells)
+    flaws += recipe.flaws if recipe else []
     caveats = [*flaws, *uncounted_networks(study, whole.cells)]
     note = " ".join([*caveats, study.note]).strip()
     study = replace(study, count_optimizer=sets_of.count_optimizer, note=note)

@@ -191,13 +191,13 @@ def read_with_variables(path: Path, words: Sequence[str]) -> tuple[Study, Stated
     conditions = Conditions(adapted=adapted, size=asked, on_balls=on_balls, moves_camera=moves)
     merged = merge_study(path, own, conditions)
     placeholders: dict[str, Any] = {}
-    notes: list[str] = []
+    flaws: list[str] = []
 
     def with_own_variables(study: DeclaredStudy) -> DeclaredStudy:
         own_variables = (item for item in study.variables.items() if not is_variable(item[0]))
         placeholders.update({name: keys.pop(name, value) for name, value in own_variables})
         study = with_subsets(without_removed(study, merged), placeholders)
-        study = with_networks(study, placeholders, merged, notes)
+        study = with_networks(study, placeholders, merged, flaws)
         return with_exact_scores(study, merged) if on_balls else study
 
     study = decode_study(without_nulls(merged, path), path, adapt=with_own_variables)
@@ -219,7 +219,7 @@ def read_with_variables(path: Path, words: Sequence[str]) -> tuple[Study, Stated
         settings, recipe = _recipe(study, design, variables, keys)
         recipe = recipe if pipeline is None else with_pipeline_data(recipe, study)
         study = without_empty_subsets(study, recipe)
-    recipe.notes += notes
+    recipe.flaws += flaws
     is_as_declared = not typed and pipeline is None and not (equal_of(study) and are_rows_typed)
     fixed = {word.partition("=")[0] for word in own}
     fixed |= {"folder"} if declared and is_as_declared else set()

@@ -95,7 +95,7 @@ def test_a_class_that_extends_ours_is_scaled_as_ours_is(uncounted):
     found = networks(asked)
     assert found["deeper"] == found["vit"] | {"name": "deeper", "extra": 1}
     assert found["two"] == found["deeper"] | {"extra": 2}
-    assert "networks: only the network of two.yaml is used, and not steps" in asked.notes
+    assert asked.flaws[0].startswith("Only the network of two.yaml is used, and not its steps.")
 
 
 def test_a_network_that_is_added_changes_neither_the_folder_nor_the_other_runs(uncounted):
