@@ -38,4 +38,6 @@ def test_a_pipeline_has_the_same_folders_dependencies_and_requests(line):
     ],
 )
 def test_a_study_has_the_same_addresses_folders_and_dependencies(name):
-    assert shipped_graphs.study_runs(name, AS_BEGUN.get(name, ())) == RECORDED["studies"][name]
+    # A study that has begun gets the first two by itself.
+    words = ["quick_sweeps=true", "former_defaults=true", *AS_BEGUN.get(name, ())]
+    assert shipped_graphs.study_runs(name, words) == RECORDED["studies"][name]
