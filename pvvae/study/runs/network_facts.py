@@ -7,6 +7,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from pvvae import config as codec
+from pvvae.run.declarations import interface_of
 from pvvae.study.cells import listed
 from pvvae.study.outcomes import arm_name
 from pvvae.study.spec.expansion import Task, Trial
@@ -132,9 +133,8 @@ def unequal_given_frames(study: Study, cells: Sequence[Trial]) -> list[str]:
     given: dict[str, set[int]] = {}
     for cell in cells:
         for stage, task in cell.runs.items():
-            if task.plain.get("stage") == "evaluate_continuation" and (
-                facts := row_facts(study, cell)
-            ):
+            continues = interface_of(task.plain).output == "continuation_scores"
+            if continues and (facts := row_facts(study, cell)):
                 given.setdefault(stage, set()).add(1 + (task.plain["known"] - 1) * facts.group)
     return [
         f"In stage {stage}, the rows continue clips from {listed(list(map(str, sorted(frames))))} "
