@@ -116,8 +116,8 @@ def recipe_name(stages: Sequence[Stage], variables: Mapping[str, str]) -> str:
         ConfigError: for a ``backbone`` or ``latent`` that cannot be read.
     """
     backbone = variables.get("backbone")
-    holder = backbone_sets(backbone) if backbone else backbone_of(stages).plain
-    holder = stages[0].model.network if stages[0].model else holder
+    own = backbone_sets(backbone) if backbone else backbone_of(stages).plain
+    holder = stages[0].model.network if stages[0].model else own
     network = "latte" if VAE in variables else holder["backbone"].get("name")
     name = f"{network}_{size_label(variables.get('size', 'full'))}"
     latent = latent_label(variables[LATENT]) if LATENT in variables else None

@@ -10,6 +10,7 @@ from copy import deepcopy
 from dataclasses import dataclass
 from itertools import islice
 from pathlib import Path
+from typing import Literal
 
 import torch
 from torch import Tensor, nn
@@ -454,7 +455,7 @@ class TiledBackbone(Backbone):
 
 def chosen_tile(
     backbone: Backbone, source: str | PeerConfig, tile: TileKey, frame: tuple[int, int]
-) -> TileKey:
+) -> int | Literal["trained", "windows"] | None:
     """What a stage's key ``tile`` comes to: ``auto`` is ``trained`` if that helps, or else None."""
     from pvvae.run.progress import say  # a standalone export has this module, but no runs
 

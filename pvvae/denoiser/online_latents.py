@@ -92,7 +92,7 @@ class OnlineConfig(ClipShape):
 
     def division(self, held_out: HeldOutClips, demand: Demand) -> Division | None:
         """The held-out samples that a run scores; see :func:`for_training`."""
-        return demand.run and for_training(demand.run, "latents.held_out", held_out.index)
+        return for_training(demand.run, "latents.held_out", held_out.index) if demand.run else None
 
     def clips_of(self, folder: str, *, limit: int | None = None) -> HeldOutClips:
         """Fixed clips of a folder, without augmentation, at the training frame rate.

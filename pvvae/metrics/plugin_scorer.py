@@ -213,7 +213,7 @@ class PluginScorer:
 
 
 @cache
-def _code_of(metric: type[MetricConfig]) -> dict[str, str]:
+def _code_of(metric: type) -> dict[str, str]:
     """The digest of a user's code, since scores from before and after an edit do not compare."""
     if metric.__module__.startswith("pvvae.metrics."):
         return {}

@@ -249,7 +249,8 @@ def read_outcome(path: Path) -> Outcome:
             for name, words in plain.get("labels", {}).items()
         }
         keys: dict[str, Any] = {**plain, **read, "sweeps": sweeps, "labels": labels}
-        return Outcome(**keys | {"scored": tuple(map(str, plain.get("scored", ())))})
+        keys["scored"] = tuple(map(str, plain.get("scored", ())))
+        return Outcome(**keys)
     except formats.NewerFormatError:
         raise
     except (ValueError, KeyError, TypeError, AttributeError) as error:

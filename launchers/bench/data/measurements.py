@@ -434,7 +434,8 @@ def trouble_costs(folder: Path, *, workers: int, blocks: int) -> dict[str, Ratio
     }
     with patch.dict(os.environ, PVVAE_CACHE=str(folder / "cache")):
         laps = rounds.interleaved(ways, warmup=1, rounds=blocks)
-    rival, ratios = laps.pop("whole"), {}
+    rival = laps.pop("whole")
+    ratios: dict[str, Any] = {}
     for name, own in laps.items():
         ratios |= by_clocks(f"loader, {name}/without", own, rival)
     return ratios

@@ -217,7 +217,7 @@ class CachedLatents(LatentSource):
         self._held_out: ValidationClips[Tensor] | None = None
         if (run / "held_out").is_dir():
             held_out = LatentDataset(run / "held_out")
-            self.division = demand.run and cached_division(demand.run, held_out)
+            self.division = cached_division(demand.run, held_out) if demand.run else None
             self._held_out = ValidationClips(
                 lambda order: look_ahead(
                     lambda i, _: held_out[i][0].clone(),  # copy out of the memory map

@@ -266,7 +266,8 @@ def runs_grid(analysis: Analysis) -> Grid:
         name = GridCell(text=cell.name, colour=analysis.colour(cell))
         for seed in cell.seeds:
             lines.append(_run(name, cell, seed, columns, notes))
-    head = (_corner(analysis), "Seed", "State", *map(_head, columns), "Time", "Machine")
+    head: list[str | GridCell] = [_corner(analysis), "Seed", "State"]
+    head += [*map(_head, columns), "Time", "Machine"]
     return Grid(head=line_of(head), lines=tuple(lines), num_labels=3, notes=notes.listed())
 
 
