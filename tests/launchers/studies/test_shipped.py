@@ -181,7 +181,9 @@ def test_equal_decoders_are_table_4_s_three_ways_to_train_and_latte_is_not_train
 
 def test_keys_that_came_later_leave_published_runs_what_they_are(tmp_path) -> None:
     published = unpack_outcomes(tmp_path, "figure5b") / "figure5b/outcomes"
-    now = {address[:8] for address in ask("tiny/figure5b.yaml").expansion.tasks}
+    words = [f"folder={published.parent}"]
+    asked = read(study_file("tiny/figure5b.yaml"), words, seeds=None, only=None)
+    now = {address[:8] for address in asked.expansion.tasks}
     outcomes = [json.loads(path.read_text())["runs"] for path in published.glob("*.json")]
     stored = {runs[stage][-8:] for runs in outcomes for stage in ("latte", "samples")}
     assert stored and stored <= now
