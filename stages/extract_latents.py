@@ -34,6 +34,7 @@ from pvvae.errors import ConfigError
 from pvvae.model import PredictiveVAE
 from pvvae.plan.loader import StoredClips
 from pvvae.pretrained.vae_source import EncodedClips
+from pvvae.run.folder import is_begun
 from pvvae.run.interface import HELD_OUT, TRAIN, Input, Interface
 from pvvae.run.items import ResumableItems
 from pvvae.run.progress import say
@@ -108,6 +109,15 @@ class Config(ClipRate, EncodedClips):
         for shards in (self.train, self.held_out):
             if shards is not None:
                 self.clips_in(shards)
+        self.check_losses()
+
+    def check_losses(self) -> None:
+        """Refuse a new run whose latents would lack the classes or most of the footage."""
+        if not is_begun(Path(self.run)):
+            index = ShardIndex.open(self.train, cut=True)
+            index.require_labels()
+            if self.windows == "all" and (self.num is None or self.num > len(index)):
+                index.require_lengths()
 
     @property
     def copies(self) -> int:
@@ -266,6 +276,7 @@ def run(config: Config) -> None:
             say(note)
         if record.finished:
             return
+        config.check_losses()
         frame = config.height, config.width
         vae = config.opened_vae()
         tile = keep_tile(record.folder, chosen_tile(vae.backbone, config.vae, config.tile, frame))

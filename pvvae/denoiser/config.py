@@ -11,8 +11,9 @@ from arch.ranges import Count, Range, Share, Steps, TileKey
 from pvvae import seeding
 from pvvae.config import check_ranges
 from pvvae.data.latents.batches import CachedLatents, Demand, LatentSource, cached_division
-from pvvae.data.latents.captions import latent_captions
+from pvvae.data.latents.captions import latent_captions, mirrored_class
 from pvvae.data.latents.shards import LatentDataset
+from pvvae.data.shards.index import ShardIndex
 from pvvae.denoiser.loss import PLAIN, LossConfig, with_terms
 from pvvae.denoiser.online_latents import OnlineConfig, OnlineLatents
 from pvvae.denoiser.plugins import TimesConfig
@@ -24,6 +25,7 @@ from pvvae.engine.settings import OptimizerConfig
 from pvvae.errors import ConfigError, prefixed
 from pvvae.pretrained.denoisers import check_denoiser_start, start_denoiser
 from pvvae.pretrained.text_encoder import TextConfig, encoder_size
+from pvvae.run.folder import is_begun
 from pvvae.run.run import RunConfig
 from pvvae.training.branch import branch_point
 from pvvae.training.loop import LoopConfig, TuningConfig
@@ -148,6 +150,18 @@ class DenoiserTrainingConfig(RunConfig):
                 cached_division(self, LatentDataset(held_out))
         else:
             self.latents.check(self.demand)
+        self.check_classes()
+
+    def check_classes(self) -> None:
+        """Refuse a new run whose classes are lost, or falsified by mirroring."""
+        if self.text is not None or is_begun(Path(self.run)):
+            return
+        if not isinstance(self.latents, str):
+            ShardIndex.open(self.latents.train, cut=True).require_labels()
+        elif self.denoiser.num_classes:
+            run = Path(self.latents)
+            if line := mirrored_class(run, LatentDataset(run / "train").classes):
+                raise ConfigError(line)
 
     def check_text(self) -> None:
         """Raise ConfigError unless the denoiser's text width matches the text encoder's."""

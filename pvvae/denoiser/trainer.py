@@ -123,6 +123,7 @@ def train_denoiser(
         if not run.finished:
             config.check_text()
             start_branch(config, stage=stage)
+            config.check_classes()
             trainer = DenoiserTrainer(config, count=count, folder=run.folder)
             trainer.engine.store_settings(run.folder, name="denoiser")
             latents = trainer.latents

@@ -44,6 +44,15 @@ def is_before_footage(files: Iterable[Path]) -> bool:
     return any(release and release < (0, 10) for release in map(release_of, files))
 
 
+def is_checked_index(index: Path) -> bool:
+    """Whether all work on this index began after missing labels and lengths came to be refused.
+
+    That is so if 0.10.0 or a later release has stored it.
+    """
+    release = release_of(index)
+    return release is not None and release >= (0, 10)
+
+
 def former_releases(files: Iterable[Path]) -> list[Release]:
     """The releases with other rules than today's that wrote any of these files, oldest first."""
     found = {max(release, (0, 7)) for release in map(release_of, files) if release}

@@ -168,7 +168,7 @@ def test_a_damaged_shard_that_one_of_two_processes_reads(
     assert cli.main(["train", str(config), *words]) == 0
     line = only_line(capfd.readouterr().err.partition("Finished: 4 steps")[0])
     others = "left out, and another clip takes its place"
-    assert f"{others}: {shard}: {sample.key}: not an array" in line
+    assert f"{others}: {shard}: {sample.key}: damaged since it was packed" in line
 
 
 @pytest.mark.parametrize(

@@ -13,7 +13,9 @@ from pvvae.data.latents.captions import MIRRORING_FILE
 from pvvae.data.mirroring import names_a_side
 from pvvae.data.video.video import write_video
 from pvvae.denoiser.online_latents import OnlineConfig, OnlineLatents
+from pvvae.errors import ConfigError
 from pvvae.pretrained.vae_source import open_vae
+from pvvae.run.folder import newest_step
 from tests.stages.flat_project import CONFIGS, pack, train
 
 CAPTIONS = {"move_left": ["a"], "push": ["b", "to the right"], "wave": ["c", "d", "é"]}
@@ -68,6 +70,19 @@ def test_latents_that_an_earlier_release_mirrored_are_named(capsys):
     Path("runs/latents", MIRRORING_FILE).unlink()
     CachedLatents(Path("runs/latents"), demand(text=False))
     assert "'move_left' says left or right, but clips are mirrored" in capsys.readouterr().err
+
+
+def test_a_new_run_does_not_learn_classes_that_an_earlier_release_mirrored():
+    Path("latte.yaml").write_text(f"{{{CONFIGS['latte']}}}")
+    words = "denoiser.num_classes=3", "steps=1"
+    train("latents")
+    train("latte", *words)
+    Path("runs/latents", MIRRORING_FILE).unlink()
+    with pytest.raises(ConfigError, match="'move_left' says left or right, but clips are mirrored"):
+        train("latte", *words, "run=runs/new")
+    train("latte", *words, "run=runs/new", "denoiser.num_classes=0")
+    train("latte", *words, "steps=2")
+    assert (newest_step(Path("runs/new")), newest_step(Path("runs/latte"))) == (1, 2)
 
 
 def test_sides_are_found_in_any_spelling():

@@ -155,11 +155,18 @@ def may_contradict_captions(run: Path) -> bool:
     return _has_flips(run) and index is not None and index.captions_digest not in ("", known)
 
 
-def say_mirrored_classes(run: Path, classes: Iterable[str]) -> None:
-    """Warn if the clips of a class that names a side were mirrored."""
+def mirrored_class(run: Path, classes: Iterable[str]) -> str | None:
+    """A line about the first class that names a side, if its clips were mirrored."""
     sided = next(filter(names_a_side, classes), None)
     if sided and _has_flips(run) and not _mirroring(run)["spares_sides"]:
-        say(f"{run}: the class {sided!r} says left or right, but clips are mirrored; {REMEDY}")
+        return f"{run}: the class {sided!r} says left or right, but clips are mirrored; {REMEDY}"
+    return None
+
+
+def say_mirrored_classes(run: Path, classes: Iterable[str]) -> None:
+    """Warn if the clips of a class that names a side were mirrored."""
+    if line := mirrored_class(run, classes):
+        say(line)
 
 
 def _mirroring(run: Path) -> Stored:

@@ -18,7 +18,7 @@ from numpy.typing import NDArray
 from pvvae.config.reading import expected_form
 from pvvae.data.file_names import printable
 from pvvae.data.shards import tars
-from pvvae.data.shards.samples import Contents, Reject, Sample, Shard, columns_of
+from pvvae.data.shards.samples import UNLABELLED, Contents, Reject, Sample, Shard, columns_of
 from pvvae.data.tables.text import lenient_text
 from pvvae.data.video.images import COMMON_IMAGE_SUFFIXES, IMAGE_SUFFIXES, RARE_IMAGE_SUFFIXES
 from pvvae.data.video.timeline import read_list
@@ -298,7 +298,7 @@ def _partly_labelled(keys: list[str], labels: Sequence[int | str | None]) -> lis
     missing = [key for key, label in zip(keys, labels, strict=True) if label is None]
     if not missing or len(missing) == len(labels):
         return []
-    reason = f"has no label, like {len(missing) - 1} other samples, so all labels are ignored"
+    reason = f"{UNLABELLED} {len(missing) - 1} other samples, so all labels are ignored"
     return [Reject(source=missing[0], reason=reason)]
 
 

@@ -23,6 +23,7 @@ from pvvae.data.shards import tars
 from pvvae.data.shards.foreign_index import FOREIGN_INDEX, changed_shards, foreign_index
 from pvvae.data.shards.samples import (
     CAPTION,
+    UNLABELLED,
     Captions,
     Contents,
     Reject,
@@ -35,6 +36,8 @@ from pvvae.data.shards.samples import (
 from pvvae.data.shards.tars import is_intact
 from pvvae.errors import ConfigError
 from pvvae.run.progress import say
+from pvvae.run.quarantine import MOST_UNUSABLE
+from pvvae.stored.begun import is_checked_index
 
 if TYPE_CHECKING:
     from pvvae.data.shards.remote import RemoteFolder
@@ -248,6 +251,29 @@ class ShardIndex:
             )
         raise ConfigError(f"{self.where}: none of {len(self)} clips has a caption; {remedy}")
 
+    def require_labels(self) -> None:
+        """Refuse another program's shards if a minority without a label costs the rest theirs."""
+        # The scan notes that after all other rejects.
+        found = re.match(rf"{UNLABELLED} (\d+) ", self.rejects[-1].reason) if self.rejects else None
+        bare = int(found[1]) + 1 if found else 0
+        if 0 < 2 * bare < len(self) and is_checked_index(self.folder / FOREIGN_INDEX):
+            raise ConfigError(
+                f"{self.where}: {bare} of {len(self)} samples have no label, such as "
+                f"{self.rejects[-1].source}, so no class could be learned; label or remove them, "
+                f"or use no classes with `pvvae data prepare {self.where} OUT --columns label=`"
+            )
+
+    def require_lengths(self) -> None:
+        """Refuse another program's videos of unknown length, except as many as may be damaged."""
+        unknown = int((self.column("frames") == 0).sum())
+        if unknown > MOST_UNUSABLE * len(self) and is_checked_index(self.folder / FOREIGN_INDEX):
+            raise ConfigError(
+                f"{self.where}: {unknown} videos of unknown length would give only their first "
+                f"clip; remove {FOREIGN_INDEX} there and run `pvvae data list {self.where} "
+                f"--headers`, or `pvvae data prepare {self.where} OUT` unless they are whole MP4 "
+                "files, or set windows=first for extract_latents"
+            )
+
     @property
     def class_clips(self) -> tuple[int, ...]:
         """Number of samples of each class; a subset may have none of one."""
@@ -291,14 +317,9 @@ class ShardIndex:
         return data
 
     def _check(self, i: int, data: bytes) -> None:
-        """Refuse a file whose bytes have changed.
-
-        Arrays are skipped: a flipped bit is one wrong pixel, and checking costs more than reading.
-        """
+        """Refuse a clip whose bytes have changed."""
         digest = self.column("digest")[i]
-        if not digest or self.column("extension")[i] == b"npy":
-            return
-        if not is_intact(data, digest):
+        if digest and not is_intact(data, digest):
             raise ConfigError(
                 f"{self.name(i)}: damaged since it was packed (its bytes have another digest than "
                 "the index says); copy the tar again, or delete it and pack it again"

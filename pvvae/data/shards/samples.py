@@ -271,6 +271,8 @@ that the index's digest ignores (``pvvae/run/data_seen.py``)."""
 CAPTION = "caption"
 """The field of :class:`Sample` that has a file of its own. That file is listed among the details,
 so runs still resume after their data has gained captions."""
+UNLABELLED = "has no label, like"
+"""The start of the reject that says why another program's shards have lost their labels."""
 _ADVICE = "copy the folder again, or delete it and make it again"
 
 

@@ -13,6 +13,7 @@ from pvvae.data.prepare.report import PackReport
 from pvvae.data.shards.index import ShardIndex
 from pvvae.data.video.video import write_video
 from pvvae.report.data_set import data_facts_of, write_page
+from tests.support.documented import ROOT
 
 
 def write_scene(path: Path, number: int, *, scale: int = 8) -> None:
@@ -59,6 +60,15 @@ def test_a_copy_of_a_held_out_video_is_left_out_and_counted(videos: Path, tmp_pa
     page = write_page(facts, tmp_path / "page").read_text()
     assert "1 clips are left out, since they look like held-out ones." in page
     assert "resembles a training video" not in page
+
+
+def test_the_manual_streams_no_copy(videos: Path, tmp_path: Path, monkeypatch) -> None:
+    packed(videos, tmp_path / "data/mine", "0.mp4")
+    block = (ROOT / "docs/shards.md").read_text().partition("```python\n")[2].partition("```")[0]
+    monkeypatch.chdir(tmp_path)
+    names = {"seen": []}
+    exec(block + "    seen.append(sample['json']['source'])", names)
+    assert sorted(names["seen"]) == ["1.mp4", "2.mp4", "3.mp4"]
 
 
 def test_a_finished_folder_stays_as_it_is_until_copies_are_wanted(

@@ -43,6 +43,17 @@ def test_a_video_with_a_flipped_bit_is_refused_and_the_others_are_read(files):
         index.read(1)
 
 
+def test_an_array_with_a_flipped_bit_is_refused_and_the_others_are_read(make_video, tmp_path):
+    make_video(tmp_path / "videos/a.mp4", frames=34)
+    pack(tmp_path / "videos", tmp_path / "out", short_side=32, store="frames")
+    index = ShardIndex.open(tmp_path / "out")
+    whole = index.read(0)
+    flip(tmp_path / "out", 1)
+    assert index.read(0) == whole
+    with pytest.raises(ConfigError, match="damaged since it was packed"):
+        index.read(1)
+
+
 def test_a_flipped_bit_is_found_at_an_address_too(files, server):
     flip(files, 1)
     server.folder = files
