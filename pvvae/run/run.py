@@ -106,6 +106,7 @@ def used_modules(config: Any, unused: Collection[str]) -> set[Path]:
     imported = imported_files(map(Path, config.plugins))  # any of them may import a chosen class
     classes = filter(None, map(registry.module_file, set(_modules_of(config))))
     chosen = {file for file in classes if file in imported or name_in_arch(file)}
+    chosen -= {Path(name).resolve() for name in unused}
     return imported_files(plugins | chosen) - plugins
 
 
