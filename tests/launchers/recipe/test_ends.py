@@ -62,9 +62,10 @@ def test_a_plugin_that_was_typed_for_a_given_run_is_found_from_another_folder(mo
     config = program.load(SHIPPED_CONFIGS / "tiny/vit/predictive.yaml", ["run=runs/given"])[1]
     stored = program.resolved(config) | {"plugins": [plugin.name]}
     write_text(given / "config.yaml", yaml.safe_dump(stored))
+    write_json(given / "provenance.json", {"plugins": {plugin.name: str(plugin)}})
     with pytest.raises(ValueError, match="which you have not named"):
         network_of("runs/given")
-    write_json(given / "provenance.json", {"plugins": {plugin.name: str(plugin)}})
+    monkeypatch.setenv("PVVAE_TRUSTED_CODE", str(plugin))
     assert network_of("runs/given")["plugins"] == [plugin.name]
     monkeypatch.chdir("videos")
     assert network_of(str(given))["plugins"] == [str(plugin)]
