@@ -8,10 +8,12 @@ import hashlib
 import random
 from collections.abc import Iterator
 from contextlib import contextmanager
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 import numpy as np
-import torch
+
+if TYPE_CHECKING:  # packing derives keys too, and must not wait for torch
+    import torch
 
 
 def key(*parts: int | str) -> int:
@@ -23,6 +25,8 @@ def key(*parts: int | str) -> int:
 
 def torch_generator(*parts: int | str) -> torch.Generator:
     """A torch generator seeded by ``parts``; on the CPU, so draws do not depend on the device."""
+    import torch
+
     return torch.Generator().manual_seed(key(*parts))
 
 
@@ -33,6 +37,8 @@ def numpy_generator(*parts: int | str) -> np.random.Generator:
 
 def seed_layers(*parts: int | str) -> None:
     """Seed the global generators of torch, Python and NumPy, from which layers may draw."""
+    import torch
+
     torch.default_generator.manual_seed(seed := key("layers", *parts))
     for generator in torch.cuda.default_generators:
         generator.manual_seed(seed)
