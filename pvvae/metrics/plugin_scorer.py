@@ -175,8 +175,9 @@ class PluginScorer:
         return line
 
     def _protocol(self) -> dict[str, Any]:
+        kinds: dict[str, type] = {key: type(one) for key, one in self._metrics.items()}
         return {
-            PLUGIN_PREFIX + key: codec.encode(one) | _code_of(type(one))
+            PLUGIN_PREFIX + key: codec.encode(one) | _code_of(kinds[key])
             for key, one in self._metrics.items()
         }
 
