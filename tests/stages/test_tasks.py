@@ -149,7 +149,14 @@ def test_every_kept_step_is_scored_beside_other_vaes(capsys):
     for wrong, line in (("step=7", "it has kept 1 of predictive"), ("clips=no", "does not exist")):
         assert cli.main([*words, wrong]) == 2
         assert line in capsys.readouterr().err
-    shutil.copy("DIR/even/2.mp4", "TEST")
+    shutil.copy("DIR/even/2.mp4", "TEST")  # a video that the model trained on
+    assert cli.main([*documented("evaluation.md", "clips=TEST"), quick]) == 0
+    said = capsys.readouterr()
+    assert "leaves out 1 clips that were trained on" in said.err
+    assert "17x32x48, 2 clips" in said.out
+    blocks = np.random.default_rng(99).integers(0, 256, (5, 8, 3), np.uint8)
+    picture = blocks.repeat(8, axis=0).repeat(8, axis=1)
+    write_video("TEST/new.mp4", [np.roll(picture, i, axis=1) for i in range(17)], fps=25)
     assert cli.main([*documented("evaluation.md", "clips=TEST"), quick]) == 0
     assert "3 clips" in capsys.readouterr().out
 

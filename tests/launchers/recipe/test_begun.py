@@ -92,6 +92,11 @@ def study(name, words, seeds):
     return read(find_config(name), [*words.split(), "folder=study"], seeds=seeds, only=None)
 
 
+def before_0_10(name, words, seeds):
+    """A study with the defaults under which earlier releases named its runs."""
+    return study(name, f"{words} former_defaults=true", seeds)
+
+
 @pytest.mark.parametrize(
     ("release", "keys", "words", "run", "said"),
     [  # each release gave its run this name
@@ -114,7 +119,7 @@ def study(name, words, seeds):
 def test_a_study_keeps_the_runs_of_an_earlier_release(release, keys, words, run, said, checkout):
     folder = "configs/" * (release == "0.8.0")
     name, run = file(f"{folder}own.yaml", extends=PREDICTION, **keys), Path("study/runs", run)
-    assert run not in {task.folder for task in study(name, words, [1]).whole.tasks.values()}
+    assert run not in {task.folder for task in before_0_10(name, words, [1]).whole.tasks.values()}
     write_json(run / "provenance.json", {"pvvae_version": release})
     write_text(run / "config.yaml", "seed: 1")
     begun = study(name, words, [1])
@@ -128,7 +133,7 @@ def test_a_row_that_0_7_ran_although_it_was_removed_is_not_trained_again():
         "own.yaml", extends=PREDICTION, factors={"latents": {"Recoded control": None}}, claims=[]
     )
     words = "size=mini videos=toy:balls"
-    today = study(name, words, [1]).whole.tasks
+    today = before_0_10(name, words, [1]).whole.tasks
     for run in ("images/seed1-867ecb2a", "latte/recoded-control-seed1-10e492bf"):
         write_json(Path("study/runs", run, "provenance.json"), {"pvvae_version": "0.7.0"})
         write_text(Path("study/runs", run, "config.yaml"), "seed: 1")
@@ -137,7 +142,7 @@ def test_a_row_that_0_7_ran_although_it_was_removed_is_not_trained_again():
 
 def test_a_study_of_0_7_keeps_the_runs_that_0_8_made_in_their_place():
     words = "size=mini with_size.mini.stages.images.set.steps=7"
-    made = [task.folder for task in study(PREDICTION, words, [1]).whole.tasks.values()]
+    made = [task.folder for task in before_0_10(PREDICTION, words, [1]).whole.tasks.values()]
     stamps = {Path("study/runs/images/seed1-9b124fba"): "0.7.0", **dict.fromkeys(made, "0.8.0")}
     for run, release in stamps.items():
         write_json(run / "provenance.json", {"pvvae_version": release})
@@ -159,7 +164,7 @@ def test_the_rows_of_a_study_keep_their_rates_although_they_have_not_started():
         return [task.plain["optimizer"]["lr"] for task in study(name, "", [1]).whole.tasks.values()]
 
     assert rates() == [5e-5, 0.00025]
-    first = next(iter(study(name, "", [1]).whole.tasks.values())).folder
+    first = next(iter(before_0_10(name, "", [1]).whole.tasks.values())).folder
     write_json(first / "provenance.json", {"pvvae_version": "0.8.0"})
     write_text(first / "config.yaml", "seed: 1")
     assert rates() == [5e-5, 5e-5]
@@ -217,7 +222,7 @@ def test_runs_that_join_those_of_an_earlier_release_get_their_kind_of_average():
         tasks = asked.whole.tasks.values()
         return [asked.command(task).sets.get("engine.ema_from_start") for task in tasks]
 
-    hashes = study(name, "", [1, 2]).whole.tasks
+    hashes = before_0_10(name, "", [1, 2]).whole.tasks
     first, second, *_ = (task.folder for task in hashes.values())
     assert from_start() == [None] * 4
     stamp(first)
@@ -244,7 +249,7 @@ def test_a_pipeline_keeps_the_value_that_replaced_an_edit_of_a_shipped_file(chec
 def test_a_copied_study_keeps_the_rows_that_it_began_with():
     name = file("mine.yaml", **read_config_file(find_config("configs/studies/backbones.yaml")))
     words = "videos=clips size=tiny networks=[vit,vit_plus] equal=steps sweep=false"
-    then = study(name, f"{words} compare_files=false", [1])
+    then = before_0_10(name, f"{words} compare_files=false", [1])
     assert len(then.study.arms) == 4
     stamp(then.whole.cells[-1].runs["vae"].folder)
     assert study(name, words, [1]).whole.tasks.keys() == then.whole.tasks.keys()
@@ -259,5 +264,5 @@ def test_a_study_keeps_the_value_with_which_one_of_our_sizes_replaced_the_users(
         return study(name, words, [1]).whole.cells[0].runs["vae"]
 
     assert vae(words).plain["optimizer"]["lr"] == 0.003
-    stamp((then := vae(f"{words} vae.optimizer.lr=auto")).folder)
+    stamp((then := vae(f"{words} vae.optimizer.lr=auto former_defaults=true")).folder)
     assert vae(words).address == then.address

@@ -155,7 +155,8 @@ def test_the_files_seeds_win_unless_an_earlier_release_began_the_study():
     name = file("s.yaml", extends=PREDICTION, seeds=[7, 8], stages={"latte": {"set": {"steps": 9}}})
     asked = study(name, "size=mini")
     assert (asked.seeds, values_in(asked, "latte", "steps")) == ((7, 8), {9})
-    run = study(PREDICTION, "size=mini", "camera_motion=1").whole.cells[0].runs["vae"].folder
+    then = study(PREDICTION, "size=mini", "camera_motion=1", "former_defaults=true")
+    run = then.whole.cells[0].runs["vae"].folder
     write_json(run / "provenance.json", {"pvvae_version": "0.7.0"})
     write_text(run / "config.yaml", "seed: 0")
     begun = study(name, "size=mini")
