@@ -111,6 +111,7 @@ def test_a_password_that_a_run_began_with_is_not_in_its_card(vae_run, capsys):
 def test_a_repository_without_an_owner_is_one_line(
     vae_run: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
+    before = (vae_run / "config.yaml").read_bytes()
     assert cli.main(["push", str(vae_run), "toy"]) == 2
     assert "toy: a repository of the hub is written OWNER/NAME" in capsys.readouterr().err
-    assert read_config(vae_run) == yaml.safe_load((vae_run / "config.yaml").read_text())
+    assert (vae_run / "config.yaml").read_bytes() == before
