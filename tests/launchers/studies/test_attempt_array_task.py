@@ -248,9 +248,7 @@ def test_the_job_that_ends_a_grid_extends_it_or_else_the_one_that_needs_the_rate
     asked = ask(seeds=[0], only="baseline")
     (tmp_path / "scored.py").write_text(SCORED)
     srun = f'{sys.executable} -I {tmp_path}/scored.py "$@"'
-    split, *tried, long = asked.expansion.tasks.values()
-    split.folder.mkdir(parents=True)
-    (split.folder / MARK).touch()
+    *tried, long = asked.expansion.tasks.values()
     for task in tried:
         given = array_task(asked, task)
         assert give(replace(given, part_of=None) if is_cancelled else given, srun) == 0
