@@ -371,6 +371,7 @@ def do_tiles_help(backbone: Backbone, tiling: Tiling, frame: tuple[int, int], fr
     return helps
 
 
+@torch.no_grad()
 def gain_of_tiles(backbone: Backbone, x: Tensor, tiling: Tiling) -> float:
     """By how many dB tiles reconstruct the clips ``x`` better than whole frames do.
 
