@@ -182,7 +182,7 @@ def _networks(asked: StudyRequest) -> Iterator[str]:
         run, facts = vae_run(asked.study, cell), row_facts(asked.study, cell)
         if run is not None:
             is_open = asked.is_measuring and cell.arm != asked.study.arm({})
-            costs = ["-", "-"] if is_open else [_flops(asked, cell), f"{run.plain['steps']:,}"]
+            costs = ["-", "-"] if is_open else [_flops(asked, cell), f"{_steps(cell, run):,}"]
             parameters = f"{facts.parameters:,}" if facts else "-"
             if facts and target and facts.parameters != target.parameters:
                 parameters += f" ({facts.parameters / target.parameters - 1:+.1%})"
@@ -191,6 +191,14 @@ def _networks(asked: StudyRequest) -> Iterator[str]:
         heads = ["Row", "parameters", "latents", "FLOPs of the VAE", "steps on videos"]
         yield from columns(heads, rows[:MOST_ROWS], least=0).splitlines()
         yield from [f"and {len(rows) - MOST_ROWS} more rows"] * (len(rows) > MOST_ROWS)
+
+
+def _steps(cell: Trial, run: Task) -> int:
+    """The steps of a VAE's run, or of the run before it if it only fine-tunes the decoder."""
+    if run.plain["stage"] == "decoder_finetune":
+        earlier = [task for task in cell.runs.values() if task.plain.get("stage") == "predictive"]
+        run = earlier[-1] if earlier else run
+    return int(run.plain["steps"])
 
 
 def _flops(asked: StudyRequest, cell: Trial) -> str:

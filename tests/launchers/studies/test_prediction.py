@@ -8,6 +8,7 @@ import pytest
 import yaml
 
 from launchers import cli
+from launchers.studies import show
 from launchers.studies.request import read
 from pvvae import config as codec
 from pvvae.config.overrides import dotted
@@ -220,6 +221,15 @@ def test_on_footage_the_page_opens_with_the_share_of_the_steps_and_its_interval(
 
     found = analyse(study, [outcome(arm, seed) for arm in study.arms for seed in study.seeds])
     assert "objective” needs 40% fewer steps (95% interval: 34% to 45%)" in found.opening[0]
+
+
+def test_a_table_of_networks_gives_the_steps_before_the_decoders_fine_tuning():
+    row = "{Causal: {images: &c {backbone.attention: block_causal}, vae: *c, decoder: *c}}"
+    Path("own.yaml").write_text(f"extends: {STUDY}\nfactors: {{latents: {row}}}\n")
+    asked = read(Path("own.yaml"), ["size=mini", "backbone=vit"], seeds=[0], only=None)
+    steps = {stage: task.plain.get("steps") for stage, task in cells(asked)["Causal"].runs.items()}
+    (line,) = (line for line in show._networks(asked) if line.startswith("Causal"))
+    assert steps["vae"] != steps["decoder"] and line.split()[-1] == f"{steps['vae']:,}"
 
 
 def test_a_factor_may_name_the_videos_and_the_variables():
