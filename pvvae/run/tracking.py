@@ -122,6 +122,8 @@ class _Wandb:
     key = "tracking.wandb"
 
     def __init__(self, config: TrackingConfig, *, folder: Path, settings: dict[str, Any]) -> None:
+        # Otherwise wandb sends its own telemetry to the server, even from an offline run.
+        os.environ.setdefault("WANDB_ERROR_REPORTING", "false")
         import wandb
         from wandb.errors import CommError, UsageError
 

@@ -130,6 +130,28 @@ def test_a_run_begins_without_the_server_and_is_kept(tmp_path, server, capsys, m
     assert len(list(kept.glob("offline-run-*"))) == 1
 
 
+LOGGED = """
+import sys
+from pathlib import Path
+from pvvae.run.tracking import Tracker, TrackingConfig
+tracker = Tracker(TrackingConfig(wandb=sys.argv[1]), folder=Path(sys.argv[2]), settings={})
+tracker.log(1, {"train/mse": 0.5})
+tracker.close()
+"""
+
+
+@pytest.mark.parametrize("mode", ["offline", "online"])
+def test_only_an_online_run_reaches_the_server_and_none_sends_telemetry(
+    tmp_path, server, monkeypatch, mode
+):
+    monkeypatch.delenv("WANDB_ERROR_REPORTING", raising=False)
+    monkeypatch.delenv("WANDB_MODE", raising=False)
+    done = run_python(["-c", LOGGED, mode, tmp_path])
+    assert done.returncode == 0, done.stderr
+    assert bool(server.paths) == bool(server.lines) == (mode == "online")
+    assert not [path for path in server.paths if "/otel/" in path]
+
+
 def test_a_copy_that_fails_is_done_without(tmp_path, capsys):
     tracker = Tracker(TrackingConfig(wandb="offline", videos=True), folder=tmp_path, settings={})
     tracker.video(1, "samples", tmp_path / "none.mp4")

@@ -15,6 +15,7 @@ class WandbServer(ThreadingHTTPServer):
     def __init__(self) -> None:
         super().__init__(("127.0.0.1", 0), _Handler)
         self.lines: list[dict[str, Any]] = []
+        self.paths: list[str] = []
         self.away = False
         self.address = f"http://127.0.0.1:{self.server_port}"
 
@@ -35,6 +36,7 @@ class _Handler(BaseHTTPRequestHandler):
     server: WandbServer
 
     def do_POST(self) -> None:
+        self.server.paths.append(self.path)
         body = self.rfile.read(int(self.headers.get("Content-Length") or 0))
         if self.headers.get("Content-Encoding") == "gzip":
             body = gzip.decompress(body)
