@@ -11,7 +11,7 @@ from arch.ranges import Count, Range, Share, Steps, TileKey
 from pvvae import seeding
 from pvvae.config import check_ranges
 from pvvae.data.latents.batches import CachedLatents, Demand, LatentSource, cached_division
-from pvvae.data.latents.captions import latent_captions, mirrored_class
+from pvvae.data.latents.captions import latent_captions, mirrored_class, mirrors_all_classes
 from pvvae.data.latents.shards import LatentDataset
 from pvvae.data.shards.index import ShardIndex
 from pvvae.denoiser.loss import PLAIN, LossConfig, with_terms
@@ -158,9 +158,9 @@ class DenoiserTrainingConfig(RunConfig):
             return
         if not isinstance(self.latents, str):
             ShardIndex.open(self.latents.train, cut=True).require_labels()
-        elif self.denoiser.num_classes:
-            run = Path(self.latents)
-            if line := mirrored_class(run, LatentDataset(run / "train").classes):
+        elif self.denoiser.num_classes and mirrors_all_classes(run := Path(self.latents)):
+            classes = LatentDataset(run / "train").classes
+            if line := mirrored_class(run, classes):
                 raise ConfigError(line)
 
     def check_text(self) -> None:

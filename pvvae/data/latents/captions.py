@@ -155,10 +155,15 @@ def may_contradict_captions(run: Path) -> bool:
     return _has_flips(run) and index is not None and index.captions_digest not in ("", known)
 
 
+def mirrors_all_classes(run: Path) -> bool:
+    """Whether an extraction mirrored clips without sparing the classes that name a side."""
+    return _has_flips(run) and not _mirroring(run)["spares_sides"]
+
+
 def mirrored_class(run: Path, classes: Iterable[str]) -> str | None:
     """A line about the first class that names a side, if its clips were mirrored."""
     sided = next(filter(names_a_side, classes), None)
-    if sided and _has_flips(run) and not _mirroring(run)["spares_sides"]:
+    if sided and mirrors_all_classes(run):
         return f"{run}: the class {sided!r} says left or right, but clips are mirrored; {REMEDY}"
     return None
 
