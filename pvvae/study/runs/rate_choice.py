@@ -27,6 +27,8 @@ DIVERGED = "diverged: "
 MOST_FURTHER = 6
 """The rates that a sweep may add. Ours: they reach at least 64 times beyond its grid."""
 LEAST_FACTOR, HIGHEST_RATE = 2.0, 1.0
+"""The least ratio between an added rate and its neighbour, and the highest added rate. Ours: a
+dense grid must still reach far, and a rate above 1 takes steps larger than the weights."""
 
 
 @dataclass(frozen=True, kw_only=True)
