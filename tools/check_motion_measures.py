@@ -197,7 +197,7 @@ def main() -> None:
     if words.samples is not None:
         training = Footage.read(words.table, words.files, split="train", most=len(clips))
         noise = np.random.default_rng(0).normal(0, 2, (*clips.shape[:-1], 1))
-        kinds = sample_controls(footage, training)
+        kinds = sample_controls(footage, training.clips)
         kinds["Faint noise"] = (clips + noise).round().clip(0, 255).astype(np.uint8)
         for run in words.vae:
             vae = load_vae(Path(run)).float()

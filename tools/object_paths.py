@@ -186,6 +186,19 @@ def path_distance(footage: Footage, samples: Frames) -> Figure:
     return footage.figure(energy)
 
 
+def nearest_training_clips(training: Frames, clips: Frames) -> dict[str, float]:
+    """The RMS difference of clips from their nearest training clip or its mirror image, in levels.
+
+    Samples that are copies come nearer than held-out clips do.
+    """
+    known, asked = (
+        torch.from_numpy(some.mean(axis=-1)).flatten(1)
+        for some in (np.concatenate([training, training[..., ::-1, :]]), clips)
+    )
+    nearest = torch.cdist(asked, known).amin(dim=1).numpy() / np.sqrt(known.shape[1])
+    return {"median": round(float(np.median(nearest)), 2), "least": round(float(nearest.min()), 2)}
+
+
 def samples_of(source: str, num: int) -> Frames:
     """Samples of a denoiser's run, or the clips (N, T, H, W, 3) in a .npy file."""
     if source.endswith(".npy"):
@@ -194,11 +207,11 @@ def samples_of(source: str, num: int) -> Frames:
     return np.asarray(np.round(255 * np.asarray(frames)), np.uint8)
 
 
-def sample_controls(footage: Footage, training: Footage) -> dict[str, Frames]:
+def sample_controls(footage: Footage, training: Frames) -> dict[str, Frames]:
     """Clips whose distance from the footage should be least, and clips with broken motion."""
     rng = np.random.default_rng(0)
     return {
-        "Training clips": training.clips,
+        "Training clips": training,
         "Frozen": footage.clips[:, [0] * FRAMES],
         "Shuffled": np.stack([rng.permutation(clip) for clip in footage.clips]),
     }
@@ -218,16 +231,19 @@ def main() -> None:
     footage = Footage.read(words.table, words.files, split=words.split)
     num = len(footage.clips)
     made = {k: v for run in words.vae for k, v in predictions(run, footage.clips).items()}
-    kinds = sample_controls(
-        footage, Footage.read(words.table, words.files, split="train", most=num)
-    )
-    kinds |= {source: samples_of(source, num) for source in words.samples}
+    training = Footage.read(words.table, words.files, split="train").clips
+    samples = {source: samples_of(source, num) for source in words.samples}
+    kinds = sample_controls(footage, training[np.arange(num) * len(training) // num]) | samples
     figures = {
         "split": words.split,
         "clips": num,
         "films": len(set(footage.films)),
         "predictions": prediction_scores(footage, made),
         "path_distance": {name: path_distance(footage, some) for name, some in kinds.items()},
+        "nearest_training_clip": {
+            name: nearest_training_clips(training, some)
+            for name, some in ({"Held-out clips": footage.clips} | samples).items()
+        },
     }
     write_json(words.out, figures)
 

@@ -4,7 +4,14 @@ import numpy as np
 import pytest
 
 from tests.tools.spots import spots, straight
-from tools.object_paths import Footage, follow, frozen, path_distance, prediction_scores
+from tools.object_paths import (
+    Footage,
+    follow,
+    frozen,
+    nearest_training_clips,
+    path_distance,
+    prediction_scores,
+)
 
 
 @pytest.fixture(scope="module")
@@ -41,3 +48,9 @@ def test_the_path_distance_is_small_for_clips_of_the_same_kind_only(footage):
     same, still = (path_distance(footage, one)["value"] for one in (alike, frozen(alike)))
     assert path_distance(footage, footage.clips)["value"] == pytest.approx(0, abs=1e-3)
     assert same < 0.5 and still > 10 * same
+
+
+def test_a_mirrored_copy_is_found_and_a_new_clip_is_none(footage):
+    copies = footage.clips[..., ::-1, :]
+    assert nearest_training_clips(footage.clips, copies) == {"median": 0, "least": 0}
+    assert nearest_training_clips(footage.clips, spots(straight(1)))["median"] > 3
