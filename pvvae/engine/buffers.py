@@ -11,6 +11,7 @@ from torch.nn.modules.batchnorm import _NormBase
 from torch.nn.utils.parametrizations import _SpectralNorm
 from torch.nn.utils.spectral_norm import SpectralNorm
 from torch.nn.utils.weight_norm import WeightNorm
+from torch.utils._pytree import tree_map_only
 
 from arch.interface import Buffers, LayerState, Sums, update_statistics
 from pvvae import distributed, seeding
@@ -44,13 +45,27 @@ def hold_state_in_buffers(network: nn.Module, *, frozen: nn.Module | None) -> Bu
 
 def extra_state_line(network: nn.Module) -> str | None:
     """A line about the first layer that has extra state, which no checkpoint holds."""
-    for name, module in network.named_modules():
-        if type(module).get_extra_state is not nn.Module.get_extra_state:
-            return (
-                f"{name or type(module).__name__}: checkpoints and exports lack what its "
-                "get_extra_state returns; if that changes, keep it in buffers (docs/layers.md)"
-            )
-    return None
+    name = next(iter(_with_extra_state(network)), None)
+    return name and (
+        f"{name}: checkpoints and exports lack what its get_extra_state returns; if that changes, "
+        "keep it in buffers (docs/layers.md)"
+    )
+
+
+def _with_extra_state(network: nn.Module) -> dict[str, nn.Module]:
+    return {
+        name or type(module).__name__: module
+        for name, module in network.named_modules()
+        if type(module).get_extra_state is not nn.Module.get_extra_state
+    }
+
+
+def _extra_states(layers: dict[str, nn.Module]) -> dict[str, str]:
+    """By name, each layer's extra state as text, with checksums in place of tensors."""
+    return {
+        name: repr(tree_map_only(Tensor, lambda x: _checksum(x).item(), layer.get_extra_state()))
+        for name, layer in layers.items()
+    }
 
 
 class TrainingState(LayerState):
@@ -71,8 +86,8 @@ class TrainingState(LayerState):
         self._initial, self._steps = self.copy(), 0
         self.is_resumed = False
         """Whether the network was loaded from a checkpoint."""
-        if line := extra_state_line(network):
-            say(f"warning: {line}")
+        self._with_extra = _with_extra_state(network)
+        self._extra = _extra_states(self._with_extra)
         self._spectral = [key for key in self.names if _is_power_iteration(*key)]
         for module in network.modules():
             if hasattr(module, "whole_clips"):  # ZeRO 3 gathers weights only around `forward`
@@ -125,6 +140,10 @@ class TrainingState(LayerState):
             self._steps += 1
             self._check_shapes()
             self._watch_unsaved()
+        for name, state in _extra_states(self._with_extra).items():
+            if state != self._extra[name]:
+                del self._with_extra[name]
+                self._refuse_loss_of(f"the extra state of {name}")
         if applied and distributed.world_size() > 1:
             # Checkpoints hold the main process's buffers, so the others must go on with those too.
             own = {key: getattr(*key).detach().contiguous().clone() for key in self._local}
@@ -146,15 +165,22 @@ class TrainingState(LayerState):
                     say(f"warning: {line}")
 
     def _watch_unsaved(self) -> None:
-        """Warn of a value outside the checkpoint that has changed at every watched step."""
+        """Refuse a value outside the checkpoint that has changed at every watched step."""
         now = _unsaved_values(self._network) if self._unsaved else {}
         for name, seen in self._unsaved.items():
             seen.append(now.get(name, seen[-1]))
         if moving := [k for k, seen in self._unsaved.items() if len(set(seen)) > WATCHED_STEPS]:
-            say(
-                f"warning: {moving[0]} changes in training, but checkpoints and exports lack those "
-                "changes; if the network reads it, make it a persistent buffer (docs/layers.md)"
-            )
+            self._refuse_loss_of(moving[0])
+
+    def _refuse_loss_of(self, state: str) -> None:
+        """Stop a new run whose saved network would differ from the one that it trains."""
+        line = (
+            f"{state} changes in training, but checkpoints and exports would lack those changes; "
+            "keep it in a persistent buffer (docs/layers.md)"
+        )
+        if not self.is_resumed:
+            raise ConfigError(line)
+        say(f"warning: {line}")
 
     def unchanged(self) -> dict[str, Tensor]:
         """By name, the buffers that still have their initial values, in their initial precision."""

@@ -119,7 +119,7 @@ def test_a_plugin_with_extra_state_resumes_loads_and_exports(
     group, shards, forget, monkeypatch, capsys
 ):
     whole = trained(shards, Path("whole"))
-    assert "lack what its get_extra_state returns" in capsys.readouterr().err
+    assert "get_extra_state" not in capsys.readouterr().err
     with monkeypatch.context() as patch:
         patch.setenv(STOP_FILE_VARIABLE, "p.py")
         with pytest.raises(Stopped):

@@ -1,5 +1,6 @@
 """State that a checkpoint would lose is saved, named or refused."""
 
+from contextlib import nullcontext
 from dataclasses import dataclass
 
 import pytest
@@ -89,10 +90,10 @@ def test_a_code_book_without_a_gradient_is_saved_and_loaded(stage, precision, tm
         (None, lambda one: setattr(one, "count", 17)),
     ],
 )
-def test_state_outside_the_checkpoint_is_named_once_but_a_cache_is_not(name, change, capsys):
-    trained(Layer(change))
-    said = [line.split()[1] for line in capsys.readouterr().err.splitlines() if "warning:" in line]
-    assert said == [name] * bool(name)
+def test_state_outside_the_checkpoint_is_refused_but_a_cache_is_not(name, change, capsys):
+    with pytest.raises(ConfigError, match=f"^{name} changes in") if name else nullcontext():
+        trained(Layer(change))
+    assert "warning" not in capsys.readouterr().err
 
 
 @pytest.mark.parametrize(
@@ -110,9 +111,11 @@ def test_training_and_the_public_check_refuse_the_same_layers(network, line):
         checked(network)
 
 
-def test_extra_state_trains_with_a_warning_but_fails_the_public_check(capsys):
+def test_extra_state_trains_until_it_changes_and_fails_the_public_check(capsys):
     trained(WithExtraState(lambda one: None))
-    assert capsys.readouterr().err.count("lack what its get_extra_state returns") == 1
+    assert "warning" not in capsys.readouterr().err
+    with pytest.raises(ConfigError, match=r"^the extra state of WithExtraState changes"):
+        trained(WithExtraState(lambda one: setattr(one, "count", 17)))
     with pytest.raises(AssertionError, match="get_extra_state"):
         checked(lambda: WithExtraState(lambda one: None))
 
@@ -123,6 +126,12 @@ def test_a_run_that_began_with_a_late_buffer_continues_with_a_warning(tmp_path, 
     network = Layer(lambda one: setattr(one, "late", torch.ones(2)))
     trained(network, checkpoint=tmp_path)
     assert capsys.readouterr().err.count("warning: the buffer late gets its shape") == 1
+
+
+def test_a_run_that_began_with_a_counter_continues_with_a_warning(tmp_path, capsys):
+    trained(Layer(lambda one: None)).snapshot()(tmp_path)
+    trained(Layer(lambda one: setattr(one, "count", one.count + 1)), checkpoint=tmp_path)
+    assert capsys.readouterr().err.count("warning: count changes in training") == 1
 
 
 def test_a_clash_of_types_under_bf16_names_a_buffer_in_float32():
