@@ -68,11 +68,11 @@ def chosen_tiling(
     from pvvae.autoencoder.long_video import helpful_tiling, windows
     from pvvae.autoencoder.tiling import (
         Tiling,
+        familiar_tiling,
         size_in_words,
-        size_warning,
         trained_tiling,
         trained_window,
-        unknown_size,
+        usable_sizes,
     )
     from pvvae.data.video.video import iterate_video
     from pvvae.run import progress
@@ -91,32 +91,31 @@ def chosen_tiling(
     for option, value in (*(("--tile", side) for side in size or ()), ("--overlap", overlap or 0)):
         if value % stride:
             raise ConfigError(f"{option}: must be a multiple of {stride}, got {value}")
+    if size is None and not arguments.no_tiles:
+        sizes = usable_sizes(backbone, sizes, frame)
     trained = None if arguments.no_tiles else trained_tiling(backbone, sizes, frame)
     if size is None and trained is None and overlap is not None:
         raise ConfigError("--overlap: needs --tile")
-    tiling = trained
+    tiling = trained and familiar_tiling(backbone, sizes, frame)
     if shape := size or (overlap is not None and trained and trained.shape):
         with said_of("--overlap"):
             tiling = Tiling.of(shape, overlap, stride=stride)
-    elif trained and not backbone.needs_tiles:
-        tiling = None
-    elif trained and _can_try(arguments, vae, frame, frames=len(trial)):
+    elif tiling and _can_try(arguments, vae, frame, frames=len(trial)):
         frames = iterate_video(arguments.video, start=trial.start, squared=False)
         tiling = helpful_tiling(vae, sizes, next(windows(frames, len(trial), len(trial))))
     if size is not None or arguments.no_tiles:
         seen = frame if size is None else (min(size[0], frame[0]), min(size[1], frame[1]))
-        remedy = f"leave out {'--tile' if size else '--no-tiles'} to get tiles of that size"
-        if warning := size_warning(backbone, sizes, seen, remedy=remedy):
-            say(f"{arguments.run}: {warning}")
+        if crops := familiar_tiling(backbone, sizes, seen):
+            say(
+                f"{arguments.run}: frames of {size_in_words(seen)} exceed this Transformer's "
+                f"training crops of {size_in_words(crops.shape)}, which can cost several dB; leave "
+                f"out {'--tile' if size else '--no-tiles'} to get tiles of that size"
+            )
     elif tiling is not None:
         say(
             f"{arguments.run}: frames of {size_in_words(frame)} exceed this Transformer's training "
             f"crops, so they are cut into {tiling}; --tile and --no-tiles change this"
         )
-    elif backbone.needs_tiles and not sizes:
-        say(f"{arguments.run}: {unknown_size(remedy='give that size as --tile')}")
-    elif not backbone.needs_tiles and (warning := size_warning(backbone, sizes, frame, remedy="")):
-        say(f"{arguments.run}: {warning}")
     return tiling
 
 

@@ -28,14 +28,14 @@ from pvvae.autoencoder.tiling import (
     decode_tiles,
     do_tiles_help,
     encode_tiles,
-    size_warning,
+    familiar_tiling,
     trained_tiling,
     trained_window,
-    unknown_size,
+    usable_sizes,
 )
 from pvvae.errors import said_of
 from pvvae.model import PredictiveVAE
-from pvvae.pretrained.stored_facts import PredictionFacts
+from pvvae.pretrained.stored_facts import PredictionFacts, Sizes
 from pvvae.pretrained.vae_folder import AutoencoderConfig, write_folder
 from pvvae.stored.steps import upgraded
 from pvvae.user_values import check_pixel_range, whole_number
@@ -74,9 +74,8 @@ class Autoencoder(nn.Module):
         self._tiling: Tiling | None = None
         self._tiles_as_trained = False
         self._overlap: int | None = None
-        self._warns_of_size = True
         self._keeps_whole = False
-        self._tiles_help: dict[tuple[int, int], bool] = {}
+        self._helpful_sizes: dict[tuple[int, int], Sizes] = {}
         self._slicing = False
         self.train(vae.training)
 
@@ -409,8 +408,8 @@ class Autoencoder(nn.Module):
             ValueError: if a size is not a whole number of cells, or tiles overlap by over half.
         """
         self._tiling, self._overlap = self._plain_tiling(tile_size, overlap), overlap
-        self._tiles_as_trained = tile_size is None and self.backbone.needs_tiles
-        if not self._tiles_as_trained:
+        self._tiles_as_trained = tile_size is None
+        if not (self._tiles_as_trained and self.backbone.needs_tiles):
             return
         sizes = self._config.trained_sizes
         if tiling := trained_tiling(self.backbone, sizes, None, overlap=overlap):
@@ -419,8 +418,6 @@ class Autoencoder(nn.Module):
                 "the training crops",
                 file=sys.stderr,
             )
-        else:
-            warnings.warn(unknown_size(remedy="pass that size as tile_size"), stacklevel=2)
 
     def disable_tiling(self) -> None:
         """Take frames whole, also where a Transformer would do better with tiles."""
@@ -472,28 +469,28 @@ class Autoencoder(nn.Module):
         return decode_tiles(self.backbone, z, tiling, observed=observed)
 
     def _tiling_for(self, height: int, width: int) -> Tiling | None:
-        """The tiles for frames of this size. Warns once of windows that are too large."""
-        sizes = self._config.trained_sizes
-        is_unchosen = self._tiling is None and not self._keeps_whole
-        is_needed = is_unchosen and self.backbone.needs_tiles and sizes
-        if is_needed or (self._tiling is not None and self._tiles_as_trained):
-            return self._default_tiling((height, width))
-        may_warn = is_unchosen and self._warns_of_size and not torch.compiler.is_compiling()
-        if may_warn and (warning := size_warning(self.backbone, sizes, (height, width), remedy="")):
-            self._warns_of_size = False
-            warnings.warn(warning, stacklevel=5)
-        return self._tiling
+        """The tiles for frames of this size."""
+        if self._tiling is None:
+            return None if self._keeps_whole else self._helpful_tiling((height, width))
+        return self._default_tiling((height, width)) if self._tiles_as_trained else self._tiling
 
     def _default_tiling(self, frame: tuple[int, int]) -> Tiling | None:
-        """The tiles of ``enable_tiling()``. They depend on the frames' size, not on their content.
+        """The tiles of ``enable_tiling()``."""
+        tiling = self._helpful_tiling(frame)
+        if tiling or (self.backbone.needs_tiles and self._config.trained_sizes):
+            return tiling
+        return self._plain_tiling(None, self._overlap)
+
+    def _helpful_tiling(self, frame: tuple[int, int]) -> Tiling | None:
+        """The tiles that make the result better. They depend only on the frames' size.
 
         The decoder does not see the pixels, and must still choose as the encoder did.
         """
-        sizes, plain = self._config.trained_sizes, self._plain_tiling(None, self._overlap)
-        if not (self.backbone.needs_tiles and sizes):
-            return plain
-        tiling = trained_tiling(self.backbone, sizes, frame, overlap=self._overlap)
-        if tiling and frame not in self._tiles_help and not torch.compiler.is_compiling():
-            frames = self._config.trained_frames
-            self._tiles_help[frame] = do_tiles_help(self.backbone, tiling, frame, frames)
-        return tiling if self._tiles_help.get(frame, True) else None
+        backbone, sizes = self.backbone, self._config.trained_sizes
+        if frame not in self._helpful_sizes and not torch.compiler.is_compiling():
+            sizes, frames = usable_sizes(backbone, sizes, frame), self._config.trained_frames
+            tiling = familiar_tiling(backbone, sizes, frame, overlap=self._overlap)
+            helps = tiling and do_tiles_help(backbone, tiling, frame, frames)
+            self._helpful_sizes[frame] = sizes if helps else ()
+        sizes = self._helpful_sizes.get(frame, sizes)
+        return familiar_tiling(backbone, sizes, frame, overlap=self._overlap)

@@ -33,10 +33,10 @@ from pvvae.autoencoder.tiling import (
     Tiling,
     decode_tiles,
     encode_tiles,
+    familiar_tiling,
     gain_of_tiles,
     in_batches,
     tile_count,
-    trained_tiling,
 )
 from pvvae.data.video.pixels import to_pixels, to_uint8
 from pvvae.data.video.video import iterate_video, probe
@@ -266,8 +266,8 @@ class Rebuilder:
 def helpful_tiling(vae: PredictiveVAE, sizes: Sizes, clip: Frames) -> Tiling | None:
     """Tiles of a Transformer's training ``sizes``, unless it reconstructs ``clip`` better whole."""
     backbone = vae.backbone
-    tiling = trained_tiling(backbone, sizes, (clip.shape[1], clip.shape[2]))
-    if tiling is None or not backbone.needs_tiles:
+    tiling = familiar_tiling(backbone, sizes, (clip.shape[1], clip.shape[2]))
+    if tiling is None:
         return None
     if not is_worth_a_trial(backbone, clip.shape[:3]):
         return tiling

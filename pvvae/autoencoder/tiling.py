@@ -5,6 +5,7 @@ Transformer also needs them on frames that are larger than its training crops: i
 never seen such distances or so many tokens, and it loses several dB.
 """
 
+import math
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from copy import deepcopy
 from dataclasses import dataclass
@@ -248,31 +249,49 @@ def trained_window(backbone: Backbone, sizes: Sizes) -> tuple[int, int]:
     return min(own[0], tiling.shape[0]), min(own[1], tiling.shape[1])
 
 
-def size_warning(
-    backbone: Backbone, sizes: Sizes, frame: tuple[int, int], *, remedy: str
-) -> str | None:
-    """The warning for a Transformer that is given whole frames larger than its training crops."""
-    if (window := backbone.spatial_window) and not backbone.needs_tiles:
-        seen = min(window[0], frame[0]), min(window[1], frame[1])
-        if (crops := trained_tiling(backbone, sizes, seen)) is not None:
-            return (
-                f"this Transformer's windows of {size_in_words(window)} exceed its training crops "
-                f"of {size_in_words(crops.shape)}, which can cost several dB; enable_windows(), "
-                "--windows and tile=windows each reduce them"
-            )
-    if not backbone.needs_tiles or (tiling := trained_tiling(backbone, sizes, frame)) is None:
-        return None
-    return (
-        f"frames of {size_in_words(frame)} exceed this Transformer's training crops of "
-        f"{size_in_words(tiling.shape)}, which can cost several dB; {remedy}"
-    )
+def familiar_tiling(
+    backbone: Backbone, sizes: Sizes, frame: tuple[int, int], *, overlap: int | None = None
+) -> Tiling | None:
+    """The tiles in which a network attends no further than in training; None if it never does.
+
+    That is also the case for windows that exceed the training crops.
+    """
+    if not backbone.needs_tiles:
+        window = backbone.spatial_window
+        seen = window and (min(window[0], frame[0]), min(window[1], frame[1]))
+        if not seen or trained_tiling(backbone, sizes, seen) is None:
+            return None
+    return trained_tiling(backbone, sizes, frame, overlap=overlap)
+
+
+def usable_sizes(backbone: Backbone, sizes: Sizes, frame: tuple[int, int]) -> Sizes:
+    """A network's training sizes, or else the size beyond which a trial finds it getting worse.
+
+    The trial doubles a pattern's side until tiles of the former side reconstruct it better.
+    """
+    if sizes or not (backbone.needs_tiles and backbone.attends_globally):
+        return sizes
+    weight, stride = next(backbone.parameters()), backbone.stride
+    side = first = FIRST_TRIED_CELLS * stride.space
+    while side < max(frame) and not (weight.is_meta or torch.compiler.is_compiling()):
+        if side >= TILE_CELLS * stride.space:
+            return ((side, side),)
+        height, width = (min(2 * side, -(-n // stride.space) * stride.space) for n in frame)
+        x = trial_pattern(1 + stride.time, (height, width)).to(weight)
+        gain = gain_of_tiles(backbone, x, Tiling.of(side, None, stride=stride.space))
+        if side == first and math.isinf(gain):  # this network rebuilds the pattern at no size
+            break
+        if gain > CLEAR_GAIN / 2:
+            return ((side, side),)
+        side *= 2
+    return ()
 
 
 def unknown_size(*, remedy: str) -> str:
-    """The warning for a Transformer whose export does not record its training sizes."""
+    """The refusal for a Transformer whose export does not record its training sizes."""
     return (
         "this Transformer does not record the size of its training crops (exports do since pvvae "
-        f"0.6.0), and larger frames can cost several dB; export its run again, or {remedy}"
+        f"0.6.0); export its run again, or {remedy}"
     )
 
 
@@ -283,6 +302,8 @@ BATCHED_PIXELS = 256 * 256
 Other networks are tiled only to save memory, so they take one tile at a time."""
 TILE_CELLS = 32
 """Latent cells along an edge of a tile. Ours: 512 pixels at stride 16, the paper's largest."""
+FIRST_TRIED_CELLS = 4
+"""Latent cells along an edge of the smallest tile that is tried. Ours: the crops of size=mini."""
 CLEAR_GAIN = 2.0
 """The dB that tiles must gain on the trial pattern. Ours: real clips gain up to this much less."""
 TELLING_ERROR = 0.25
@@ -366,9 +387,7 @@ def do_tiles_help(backbone: Backbone, tiling: Tiling, frame: tuple[int, int], fr
     if max(frame) > TILE_CELLS * backbone.stride.space:
         return True
     x = trial_pattern(min(frames, 1 + backbone.stride.time), frame).to(next(backbone.parameters()))
-    helps = gain_of_tiles(backbone, x, tiling) > CLEAR_GAIN
-    torch.clear_autocast_cache()  # weights that the trial has cast would pass no gradient
-    return helps
+    return gain_of_tiles(backbone, x, tiling) > CLEAR_GAIN
 
 
 @torch.no_grad()
@@ -381,6 +400,7 @@ def gain_of_tiles(backbone: Backbone, x: Tensor, tiling: Tiling) -> float:
 
     def error(tiles: Tiling | None) -> Tensor:
         recon = decode_tiles(backbone, encode_tiles(backbone, x, tiles).mean, tiles)
+        torch.clear_autocast_cache()  # weights that the trial has cast would pass no gradient
         return (recon.clamp(-1, 1) - x).float().square().mean(dim=(1, 3, 4)).clamp(min=1e-10)
 
     whole = error(None)
@@ -457,19 +477,14 @@ class TiledBackbone(Backbone):
 def chosen_tile(
     backbone: Backbone, source: str | PeerConfig, tile: TileKey, frame: tuple[int, int]
 ) -> int | Literal["trained", "windows"] | None:
-    """What a stage's key ``tile`` comes to: ``auto`` is ``trained`` if that helps, or else None."""
-    from pvvae.run.progress import say  # a standalone export has this module, but no runs
-
+    """What a stage's key ``tile`` comes to: ``auto`` gives the tiles that help, or else None."""
     if tile != "auto":
         return tile
     sizes = _sizes(backbone, source)
-    if not backbone.needs_tiles:
-        if warning := size_warning(backbone, sizes, frame, remedy=""):
-            say(f"{source}: {warning}")
+    tiling = familiar_tiling(backbone, usable_sizes(backbone, sizes, frame), frame)
+    if tiling is None or not do_tiles_help(backbone, tiling, frame, 1 + backbone.stride.time):
         return None
-    tiling = trained_tiling(backbone, sizes, frame)
-    helps = tiling and do_tiles_help(backbone, tiling, frame, 1 + backbone.stride.time)
-    return "trained" if helps else None
+    return "trained" if sizes else tiling.size
 
 
 def _sizes(backbone: Backbone, source: str | PeerConfig) -> Sizes:

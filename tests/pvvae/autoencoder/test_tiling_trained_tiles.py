@@ -1,4 +1,4 @@
-"""A Transformer gets tiles of the size of its training crops, or a warning."""
+"""A Transformer gets tiles of the size of its training crops."""
 
 import warnings
 from dataclasses import replace
@@ -11,10 +11,14 @@ from pvvae.autoencoder import Autoencoder
 from pvvae.autoencoder.tiling import (
     TiledBackbone,
     Tiling,
+    chosen_tile,
     trained_tiling,
     trial_pattern,
     with_tile_key,
 )
+from pvvae.data.prepare.sample_videos import BUNNY
+from pvvae.data.video.pixels import to_pixels
+from pvvae.data.video.video import read_video
 from pvvae.errors import ConfigError
 from pvvae.pretrained.runs import load_vae
 
@@ -88,11 +92,35 @@ def test_frames_that_are_too_large_are_cut_into_tiles_unless_those_are_turned_of
         assert torch.equal(model(WIDE[..., :64]).sample, whole(WIDE[..., :64]).sample)
 
 
-def test_an_export_without_sizes_says_so(tmp_path):
+def psnr(model, x):
+    return float(10 * torch.log10(4 / (model(x).sample.clamp(-1, 1) - x).square().mean()))
+
+
+@pytest.fixture(scope="module")
+def strip():
+    return to_pixels(read_video(BUNNY.path(), frames=5)[:, 200:264, :512].copy())
+
+
+def test_windows_beyond_the_training_crops_get_tiles(tmp_path, strip):
+    whole = vit()
+    whole.enable_windows(512)
+    whole.save_pretrained(tmp_path)
+    opened = Autoencoder.from_pretrained(tmp_path).requires_grad_(False)
+    assert psnr(opened, strip) == psnr(vit(), strip) > psnr(whole, strip) + 2
+    assert chosen_tile(opened.backbone, str(tmp_path), "auto", (64, 512)) == "trained"
+    opened.backbone.use_windows(64)
+    assert chosen_tile(opened.backbone, str(tmp_path), "auto", (64, 512)) is None
+
+
+def test_an_export_without_sizes_gets_the_tiles_that_a_trial_finds(tmp_path, strip):
     model = vit()
     Autoencoder(model.vae, replace(model.config, trained_sizes=())).save_pretrained(tmp_path)
-    with pytest.warns(UserWarning, match="does not record the size of its training crops"):
-        Autoencoder.from_pretrained(tmp_path).enable_tiling()
+    opened = Autoencoder.from_pretrained(tmp_path).requires_grad_(False)
+    assert psnr(opened, strip) > psnr(model, strip) - 0.5
+    assert psnr(opened, strip[..., :64]) == psnr(model, strip[..., :64])
+    assert chosen_tile(opened.backbone, str(tmp_path), "auto", (64, 512)) == 128
+    model.disable_tiling()
+    assert psnr(opened, strip) > psnr(model, strip) + 2
     with pytest.raises(ConfigError, match=r"^tile: this Transformer does not record"):
         with_tile_key(model.vae, str(tmp_path), "trained", frame=(32, 112))
 
