@@ -143,8 +143,8 @@ def _design(name: str, entry: LawEntry, plain: Mapping[str, Any]) -> LawDesign:
         raise ConfigError(f"stage: {entry.stage} trains no network; name one that does")
     if (own := width_of(plain[network])) is None:
         raise ConfigError(
-            f"scales {network}.width, which {plain[network]['name']} does not have; choose "
-            "backbone=cnn or a Transformer"
+            f"scales {network}.width, which {plain[network]['name']} does not have; give its "
+            "config class a key `width`, or choose backbone=vit or backbone=cnn"
         )
     if plain["optimizer"]["schedule"] != "cooldown":
         raise ConfigError(

@@ -5,7 +5,7 @@ import itertools
 import math
 from collections import defaultdict
 from collections.abc import Mapping, Sequence
-from dataclasses import asdict, dataclass, replace
+from dataclasses import asdict, astuple, dataclass, replace
 from fractions import Fraction
 from functools import cache
 from pathlib import Path
@@ -150,8 +150,9 @@ class Advice:
     used: float
     """Hours that it takes: less than the budget if it would overfit."""
     loss: Estimate
-    gain: Estimate
-    """Share of the loss that twice the videos remove, within the same budget."""
+    gain: Estimate | None
+    """Share of the loss that twice the videos remove, within the same budget. It always
+    extrapolates, so only a law that has passed its test gives it."""
     beyond: dict[str, float]
     """Ratios of parameters, steps and videos to the nearest fitted value; 1 within the range."""
 
@@ -182,40 +183,65 @@ def advise(
     runs: Sequence[LawRun],
     *,
     hours: float,
-    videos: float,
-) -> Advice:
-    """Recommend the model size and steps with the lowest predicted loss within ``hours``."""
+    has_passed: bool,
+) -> Advice | None:
+    """Recommend the model size and steps with the lowest predicted loss within ``hours``.
+
+    Unless the law ``has_passed`` its test, parameters, steps and videos stay within the fitted
+    range, and there is no advice for a budget that is too small for that.
+    """
+    amounts = np.array([(p.parameters, p.tokens, p.videos) for p in fitted.points])
+    least, most = amounts.min(axis=0), amounts.max(axis=0)
+    low, high = (np.zeros(3), np.full(3, math.inf)) if has_passed else (least, most)
+
+    def affordable(parameters: Any) -> Any:
+        return hours / (pace.fixed + pace.per_parameter * parameters)
 
     def tokens_for(law: TrainingLaw, parameters: Any, videos: float) -> Any:
-        affordable = hours / (pace.fixed + pace.per_parameter * parameters)
-        return np.minimum(affordable, law.best_tokens(parameters, videos))
+        useful = np.clip(law.best_tokens(parameters, videos), low[1], high[1])
+        return np.minimum(affordable(parameters), useful)
+
+    sizes = np.unique(np.clip(SIZES * fitted.law.largest[0], low[0], high[0]))
+    if not len(sizes := sizes[affordable(sizes) >= low[1]]):
+        return None
 
     @cache
     def best(law: TrainingLaw, videos: float) -> tuple[float, float, float]:
         """The optimal parameter and token counts within the budget, and their predicted loss."""
-        parameters = SIZES * law.largest[0]
-        tokens = tokens_for(law, parameters, videos)
-        losses = law.loss(parameters, tokens, videos)
+        tokens = tokens_for(law, sizes, videos)
+        losses = law.loss(sizes, tokens, videos)
         at = int(np.argmin(losses))
-        return float(parameters[at]), float(tokens[at]), float(losses[at])
+        return float(sizes[at]), float(tokens[at]), float(losses[at])
 
+    def amount(axis: int, unit: float) -> Estimate:
+        found = fitted.positive(lambda law: best(law, videos)[axis])
+        return Estimate(*(np.clip(astuple(found), low[axis], high[axis]) / unit).tolist())
+
+    def gain(law: TrainingLaw) -> float:
+        return 1 - best(law, 2 * videos)[2] / best(law, videos)[2]
+
+    videos = float(min(runs[0].chosen.data[ALL_VIDEOS], high[2]))
     parameters, tokens, _ = best(fitted.law, videos)
-    amounts = np.array([(p.parameters, p.tokens, p.videos) for p in fitted.points])
     wanted = np.array([parameters, tokens, videos])
-    beyond = wanted / np.clip(wanted, amounts.min(axis=0), amounts.max(axis=0))
+    beyond = wanted / np.clip(wanted, least, most)
     width = built_width(design.network, design.width_near(parameters))
+    if not has_passed:
+        widths = [run.size.width for run in runs]
+        width = min(max(width, min(widths)), max(widths))
+        if affordable(design.parameters_near(width)) < low[1]:  # it was rounded up
+            width = max((one for one in widths if one < width), default=width)
     built = tokens_for(fitted.law, design.parameters_near(width), videos) / pace.tokens_per_step
     return Advice(
         hours=hours,
         videos=videos,
-        parameters=fitted.positive(lambda law: best(law, videos)[0]),
+        parameters=amount(0, 1.0),
         width=width,
-        built_steps=max(1, int(built)),
+        built_steps=max(1, round(built)),
         rate=_rate(design, runs, width),
-        steps=fitted.positive(lambda law: best(law, videos)[1] / pace.tokens_per_step),
+        steps=amount(1, pace.tokens_per_step),
         used=tokens * (pace.fixed + pace.per_parameter * parameters),
         loss=fitted.positive(lambda law: best(law, videos)[2]),
-        gain=fitted.estimate(lambda law: 1 - best(law, 2 * videos)[2] / best(law, videos)[2]),
+        gain=fitted.estimate(gain) if has_passed else None,
         beyond=dict(zip(("parameters", "steps", "videos"), beyond.tolist(), strict=True)),
     )
 
@@ -330,6 +356,20 @@ def read_forecast(path: Path) -> Forecast | None:
             identified=bool(plain["identified"]),
             fitted_runs=str(plain["fitted_runs"]),
         )
+
+
+AIM = 0.5
+"""Error that a forecast should stay within, as a share of the trivial forecast's. Ours."""
+LARGEST_ERROR = 0.02
+"""The relative error of its forecast up to which a law may advise beyond its runs. Ours."""
+RATE_GAP = 4
+"""Factor between two swept learning rates, beyond the ratio of the widths, that marks one of them
+as mistuned. Ours: it is two steps of the default grid."""
+
+
+def mean_loss(runs: Sequence[LawRun]) -> float:
+    """The mean held-out loss of some runs, each at its chosen length."""
+    return fmean(run.chosen.values[LOSS] for run in runs)
 
 
 # --- Lack of fit
@@ -465,8 +505,9 @@ AXES = {"parameters": "alpha", "steps": "beta", "videos": "gamma"}
 """What the loss should fall with, and the exponent of each."""
 SMALLEST_FALL = 0.005
 """Share of the loss that counts as no effect. Ours: a fit is never exactly flat."""
-BUDGETS = (1, 10, 100)
-"""Budgets to advise on, in multiples of the costliest fitted run, unless ``hours`` names some."""
+BUDGETS, BUDGETS_WITHIN = (1, 10, 100), (0.25, 0.5, 1)
+"""Budgets to advise on, in multiples of the costliest fitted run, unless ``hours`` names some: for
+a law that has passed its test, and for any other."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -488,6 +529,8 @@ class LawAnalysis:
     misfit: Misfit | None = None
     advice: Sequence[Advice] = ()
     """One recommendation for each budget; empty unless the law is identified."""
+    too_small: Sequence[float] = ()
+    """The budgets without advice, since no run within the fitted range is so cheap."""
     next_runs: NextRuns | None = None
     """The runs to add, if all have finished and the law is still not identified."""
 
@@ -548,6 +591,36 @@ class LawAnalysis:
         return self.fitted is not None and not (self.flat or self.loose)
 
     @property
+    def largest(self) -> list[LawRun]:
+        """The runs of the widest fitted network on the most videos, one for each seed."""
+        largest = max((run.size.parameters, run.videos) for run in self.sound)
+        return [run for run in self.sound if (run.size.parameters, run.videos) == largest]
+
+    @property
+    def mistuned(self) -> tuple[float, float] | None:
+        """The learning rates of the largest fitted and the withheld run, if they differ by more
+        than their widths can explain."""
+        fitted, withheld = self.largest[0], self.withheld[0]
+        if not (TRUNK in fitted.chosen.sweeps and TRUNK in withheld.chosen.sweeps):
+            return None
+        rates = fitted.chosen.sweeps[TRUNK].rate, withheld.chosen.sweeps[TRUNK].rate
+        is_near = max(rates) / min(rates) <= RATE_GAP * withheld.size.width / fitted.size.width
+        return None if is_near else rates
+
+    @property
+    def has_passed(self) -> bool:
+        """Whether all seeds of the withheld run have confirmed the stored forecast.
+
+        The present fit has to forecast them as well, since runs may have been added or repeated.
+        """
+        if not (self.fitted and self.forecast) or len(self.withheld) < self.seeds or self.mistuned:
+            return False
+        result = mean_loss(self.withheld)
+        allowed = min(LARGEST_ERROR, AIM * abs(mean_loss(self.largest) / result - 1))
+        now = make_forecast(self.design, self.runs, self.fitted, identified=self.identified)
+        return all(abs(one.loss.value / result - 1) <= allowed for one in (self.forecast, now))
+
+    @property
     def on_cpu(self) -> bool:
         """Whether its hours are those of processes on a CPU."""
         machines = {one for run in self.runs for one in run.chosen.machine.split("; ")}
@@ -586,10 +659,14 @@ def analyse_law(study: LawStudy, design: LawDesign, outcomes: Sequence[Outcome])
         return replace(found, next_runs=next_runs(study, design, runs, fitted, weak))
     if weak or (pace := pace_of(runs)) is None:
         return found
-    budgets = study.hours or [float(f"{times * pace.longest:.2g}") for times in BUDGETS]
-    videos = runs[0].chosen.data[ALL_VIDEOS]
-    advice = [advise(fitted, pace, design, runs, hours=hours, videos=videos) for hours in budgets]
-    return replace(found, advice=advice)
+    has_passed = found.has_passed
+    multiples = BUDGETS if has_passed else BUDGETS_WITHIN
+    advice = {
+        hours: advise(fitted, pace, design, runs, hours=hours, has_passed=has_passed)
+        for hours in study.hours or [float(f"{times * pace.longest:.2g}") for times in multiples]
+    }
+    too_small = [hours for hours, one in advice.items() if one is None]
+    return replace(found, advice=list(filter(None, advice.values())), too_small=too_small)
 
 
 def _value(fitted: FittedLaw, name: str) -> Estimate:

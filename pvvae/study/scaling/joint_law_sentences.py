@@ -2,28 +2,23 @@
 
 import math
 import shlex
-from collections.abc import Callable, Sequence
-from statistics import fmean
+from collections.abc import Callable
 
 from pvvae.study.cells import listed
 from pvvae.study.scaling.joint_law import Estimate
 from pvvae.study.scaling.joint_law_analysis import (
+    AIM,
     AXES,
+    LARGEST_ERROR,
     Advice,
     LawAnalysis,
-    LawRun,
+    mean_loss,
     measured_falls,
     runs_digest,
 )
 from pvvae.study.scaling.solver import LEVEL
-from pvvae.study.spec.law_study import LOSS, PCA, STEPS, TRUNK
+from pvvae.study.spec.law_study import PCA, STEPS
 from pvvae.study.wording import interval_words, off_by
-
-AIM = 0.5
-"""Error that a forecast should stay within, as a share of the trivial forecast's. Ours."""
-RATE_GAP = 4
-"""Factor between two swept learning rates, beyond the ratio of the widths, that marks one of them
-as mistuned. Ours: it is two steps of the default grid."""
 
 
 def law_sentences(law: LawAnalysis) -> list[str]:
@@ -42,8 +37,9 @@ def law_sentences(law: LawAnalysis) -> list[str]:
     found = [*_identification(law), *_fit(law)]
     if len(law.runs) < law.planned:
         found.append(f"This is provisional: {len(law.runs)} of {law.planned} runs are in the fit.")
-    found += [_advice(law, advice) for advice in law.advice]
-    if law.identified and not law.advice:
+    if law.advice or law.too_small:
+        found += [*_scope(law), *(_advice(law, advice) for advice in law.advice)]
+    elif law.identified:
         found.append("The runs' steps were not timed, so there is no advice for a budget.")
     return [*found, *_forecast(law)]
 
@@ -61,22 +57,19 @@ def law_answer(law: LawAnalysis) -> list[str]:
         if not law.withheld:
             found.append(f"{said} has not been tested yet.")
         else:
-            result, largest = _mean_loss(law.withheld), _largest_runs(law)
+            result, largest = mean_loss(law.withheld), law.largest
             doubt = ", but the test is inconclusive, since a learning rate was probably mistuned"
             found.append(
                 f"{said} was {off_by(forecast.loss.value / result - 1)}, and the trivial forecast "
-                f"was {off_by(_mean_loss(largest) / result - 1)}"
-                f"{doubt if _mistuned(largest[0], law.withheld[0]) else ''}."
+                f"was {off_by(mean_loss(largest) / result - 1)}"
+                f"{doubt if law.mistuned else ''}."
             )
+    within = "; this is the best within the measured range, since the law has not passed its test"
     return found + [
         f"{_budget(law, advice)}, train about {count(advice.parameters.value)} parameters for "
-        f"{count(advice.steps.value)} steps."
+        f"{count(advice.steps.value)} steps{'' if advice.gain else within}."
         for advice in law.advice[:1]
     ]
-
-
-def _mean_loss(runs: Sequence[LawRun]) -> float:
-    return fmean(run.chosen.values[LOSS] for run in runs)
 
 
 def _identification(law: LawAnalysis) -> list[str]:
@@ -139,20 +132,45 @@ def _fit(law: LawAnalysis) -> list[str]:
     ]
 
 
+def _hours(law: LawAnalysis, hours: float) -> str:
+    return f"{hours:,g} {'process-hours on this CPU' if law.on_cpu else 'GPU-hours'}"
+
+
 def _budget(law: LawAnalysis, advice: Advice) -> str:
-    unit = "process-hours on this CPU" if law.on_cpu else "GPU-hours"
-    return f"With these {advice.videos:,.0f} videos and {advice.hours:,g} {unit}"
+    videos = f"these {advice.videos:,.0f}" if advice.gain else f"{advice.videos:,.0f} of these"
+    return f"With {videos} videos and {_hours(law, advice.hours)}"
+
+
+def _scope(law: LawAnalysis) -> list[str]:
+    """Why the advice stays within the fitted runs, and which budgets therefore get none."""
+    if law.has_passed:
+        return []
+    return [
+        "The law has not passed its test, so it advises only within the measured parameters, steps "
+        f"and videos. To pass, it must forecast all seeds of the withheld run within "
+        f"{LARGEST_ERROR:.0%} on average, and with at most half of the trivial forecast's error.",
+        *(
+            f"There is no advice for {_hours(law, hours)}, since every measured run costs more."
+            for hours in law.too_small
+        ),
+    ]
 
 
 def _advice(law: LawAnalysis, advice: Advice) -> str:
-    early = advice.used < 0.9 * advice.hours
-    stops = f" That takes only {advice.used:.2g} of the hours; more steps would overfit."
-    return (
+    said = (
         f"{_budget(law, advice)}, train {ranged(advice.parameters, count, ' parameters')} for "
         f"{ranged(advice.steps, count, ' steps')}, which should reach a loss of "
-        f"{ranged(advice.loss, digits)}.{stops if early else ''} Twice the videos would lower that "
-        f"by {ranged(advice.gain, percent)}. {_reach(advice)} The nearest network that can "
-        f"be built has width {advice.width:,}, and gets {advice.built_steps:,} steps."
+        f"{ranged(advice.loss, digits)}."
+    )
+    if advice.used < 0.9 * advice.hours:
+        why = "would overfit" if advice.gain else "would overfit, or leave the measured range"
+        said += f" That takes only {advice.used:.2g} of the hours; more steps {why}."
+    if advice.gain:
+        gain = ranged(advice.gain, percent)
+        said += f" Twice the videos would lower that by {gain}. {_reach(advice)}"
+    return (
+        f"{said} The nearest network that can be built has width {advice.width:,}, and gets "
+        f"{advice.built_steps:,} steps."
     )
 
 
@@ -188,12 +206,11 @@ def _forecast(law: LawAnalysis) -> list[str]:
     notes = ["The forecast was made from other runs than those that are fitted here."] * other
     if not runs:
         return [f"{said} Commit it, then repeat the command with withheld=true.", *notes]
-    result = _mean_loss(runs)
-    largest = _largest_runs(law)
+    result = mean_loss(runs)
     error = forecast.loss.value / result - 1
-    trivial = _mean_loss(largest)
+    trivial = mean_loss(law.largest)
     aim = "meets" if abs(error) <= AIM * abs(trivial / result - 1) else "misses"
-    mistuned = _mistuned(largest[0], runs[0])
+    mistuned = _mistuned(law)
     verdict = "" if mistuned else f", so the law {aim} the aim of half that error"
     if pca := runs[0].chosen.values.get(PCA):
         notes.insert(0, f"As a forecast, the PCA's {digits(pca)} is {off_by(pca / result - 1)}.")
@@ -210,25 +227,14 @@ def _forecast(law: LawAnalysis) -> list[str]:
     ]
 
 
-def _largest_runs(law: LawAnalysis) -> list[LawRun]:
-    """The runs of the widest fitted network on the most videos, one for each seed."""
-    largest = max((run.size.parameters, run.videos) for run in law.sound)
-    return [run for run in law.sound if (run.size.parameters, run.videos) == largest]
-
-
-def _mistuned(fitted: LawRun, withheld: LawRun) -> list[str]:
-    """A sentence if the two runs' learning rates differ by more than their widths can explain."""
-    if not (TRUNK in fitted.chosen.sweeps and TRUNK in withheld.chosen.sweeps):
-        return []
-    rates = [run.chosen.sweeps[TRUNK].rate for run in (fitted, withheld)]
-    gap = max(rates) / min(rates)
-    if gap <= RATE_GAP * withheld.size.width / fitted.size.width:
+def _mistuned(law: LawAnalysis) -> list[str]:
+    if (rates := law.mistuned) is None:
         return []
     return [
         "The test of the forecast is inconclusive: the largest fitted run had a learning rate of "
         f"{rates[0]:g}, and the withheld run {rates[1]:g}. Their widths do not explain a factor of "
-        f"{gap:.0f}, so one of them was probably mistuned, and the errors below say little about "
-        "the law."
+        f"{max(rates) / min(rates):.0f}, so one of them was probably mistuned, and the errors "
+        "below say little about the law."
     ]
 
 

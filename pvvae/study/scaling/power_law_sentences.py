@@ -9,7 +9,7 @@ import numpy as np
 from pvvae.study.answers.claims import change_words
 from pvvae.study.cells import listed
 from pvvae.study.outcomes import loss_format
-from pvvae.study.scaling.joint_law_sentences import AIM
+from pvvae.study.scaling.joint_law_analysis import AIM
 from pvvae.study.scaling.power_law import (
     APART,
     ConfidenceInterval,

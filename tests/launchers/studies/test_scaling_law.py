@@ -27,7 +27,13 @@ from pvvae.study.outcomes import Outcome, RateChoice, read_outcomes
 from pvvae.study.pages.joint_law import write_sizes
 from pvvae.study.pages.page import write_study_page
 from pvvae.study.scaling.joint_law import TrainingLaw
-from pvvae.study.scaling.joint_law_analysis import analyse_law, measured_falls
+from pvvae.study.scaling.joint_law_analysis import (
+    analyse_law,
+    forecast_path,
+    make_forecast,
+    measured_falls,
+    write_forecast,
+)
 from pvvae.study.scaling.joint_law_sentences import law_sentences
 from pvvae.study.spec.variations import near_width, width_of
 from stages import program
@@ -90,6 +96,15 @@ def analysed(study, outcomes):
     return law, " ".join(law_sentences(law))
 
 
+def after_its_test(study, truth=TRUTH, *, withheld=1.0):
+    """All outcomes, once the forecast has been stored."""
+    design, law = study.designs[0], analysed(study, simulated(study, truth))[0]
+    forecast = make_forecast(design, law.runs, law.fitted, identified=True)
+    write_forecast(forecast_path(Path(study.folder), design), forecast)
+    outcomes = simulated(study, truth, withheld=withheld)
+    return simulated(study, truth) + [one for one in outcomes if study.is_withheld(one.arm)]
+
+
 def test_the_shipped_design_can_test_a_forecast(shipped):
     assert shortcomings(shipped.study, shipped.seeds) == []
     assert [[size.width for size in d.models.values()] for d in shipped.study.designs] == [
@@ -107,7 +122,7 @@ def test_the_shipped_design_can_test_a_forecast(shipped):
 
 
 def test_the_advice_is_that_of_the_true_law(study):
-    law, words = analysed(replace(study, hours=(2.0,)), simulated(study))
+    law, words = analysed(replace(study, hours=(2.0,)), after_its_test(study))
     assert law.identified and "not identify" not in words
     sizes, tokens = np.geomspace(1e5, 1e9, 500)[:, None], np.geomspace(1e4, 1e9, 500)
 
@@ -129,8 +144,34 @@ def test_the_advice_is_that_of_the_true_law(study):
 
 def test_a_budget_that_would_overfit_is_not_spent(study):
     overfits = replace(TRUTH, values=(0.012, 0.008, 0.012, 0.006, 0.5, 0.45, 0.3, 0.5, 0.5))
-    law, words = analysed(replace(study, hours=(1000.0,)), simulated(study, overfits))
-    assert law.advice[0].used < 10 and "more steps would overfit" in words
+    law, words = analysed(replace(study, hours=(1000.0,)), after_its_test(study, overfits))
+    assert law.advice[0].used < 10 and "more steps would overfit." in words
+
+
+@pytest.mark.parametrize("state", ["untested", "missed", "one seed", "no forecast", "other runs"])
+def test_a_law_that_has_not_passed_its_test_advises_within_its_runs(study, state, tmp_path):
+    outcomes = after_its_test(study, withheld=1.03 if state == "missed" else 1.0)
+    if state in ("untested", "one seed"):
+        kept = [0] * (state == "one seed")
+        outcomes = [one for one in outcomes if not study.is_withheld(one.arm) or one.seed in kept]
+    if state == "no forecast":
+        (tmp_path / "forecast-vae.json").unlink()
+    if state == "other runs":
+        outcomes = (
+            simulated(study, replace(TRUTH, values=(0.014, *TRUTH.values[1:]))) + outcomes[-8:]
+        )
+    law, words = analysed(replace(study, hours=(0.001, 0.014, 0.05, 100.0)), outcomes)
+    assert law.too_small == [0.001] and "no advice for 0.001 GPU-hours" in words
+    assert "has not passed its test" in words and "Twice the videos" not in words
+    sizes = [run.size.parameters for run in law.runs]
+    for advice in law.advice:
+        assert min(sizes) <= advice.parameters.low <= advice.parameters.high <= max(sizes)
+        assert 250 <= advice.steps.low <= advice.steps.high <= 2000 and advice.videos == 275
+        assert 64 <= advice.width <= 160 and 250 <= advice.built_steps <= 2000
+    write_sizes(study, [law], tmp_path)
+    (file,) = tmp_path.glob("size_100h_*.yaml")
+    size = codec.read_yaml(file)["networks"]["vit"]
+    assert (size["backbone"]["width"], size["predictive"]["steps"]) == (160, 2000)
 
 
 @pytest.mark.parametrize(("scale", "axis"), [(1, "parameters"), (3, "videos")])
@@ -144,10 +185,10 @@ def test_a_loss_that_ignores_one_quantity_gets_no_advice(study, scale, axis):
 
 @pytest.mark.parametrize("words", [["backbone=vit"], ["backbone=cnn", "optimizer=muon"]])
 def test_the_advice_is_a_size_that_the_pipeline_runs(words, tmp_path):
-    study, laws = replace(ask(*words).study, hours=(2.0,)), []
+    study, laws = replace(ask(*words).study, hours=(2.0,), folder=str(tmp_path)), []
     for design in study.designs:
         one, largest = replace(study, designs=(design,)), list(design.models.values())[-2]
-        outcomes = simulated(one, replace(TRUTH, largest=(largest.parameters, *UNITS[1:])))
+        outcomes = after_its_test(one, replace(TRUTH, largest=(largest.parameters, *UNITS[1:])))
         for i, outcome in enumerate(outcomes):
             rate = 0.02 / design.models[outcome.arm["model"]].width ** 0.5
             choice = RateChoice(rate=rate, measure="psnr", steps=9, rates=(rate,), scores=(1.0,))
