@@ -78,11 +78,11 @@ def cost_of(key: str) -> Cost:
     return COSTS.get(key, Cost(name=key.replace("_", " "), factor=1.0, unit=key.replace("_", " ")))
 
 
-def shown(amount: float, key: str) -> str:
-    """Format an amount of the cost ``key`` in its display unit."""
+def shown(amount: float, key: str, *, more: int = 0) -> str:
+    """Format an amount of the cost ``key`` in its display unit, with ``more`` digits than usual."""
     cost = cost_of(key)
     value = amount * cost.factor
-    return f"{value:,.0f} {cost.unit}" if value >= 1000 else f"{value:.3g} {cost.unit}"
+    return f"{value:{f',.{more}f' if value >= 1000 else f'.{3 + more}g'}} {cost.unit}"
 
 
 def title(key: str) -> str:
@@ -184,13 +184,7 @@ def _whose(cells: Sequence[Condition], measure: Measure, cost: str) -> str:
 def _compared(measure: Measure, equal: Equal, *, whose: str, remark: str) -> Compared:
     name = cost_of(equal.cost).name
     if equal.at is None:
-        ranges = [
-            f"{named(who)} has {_range(*ends, equal.cost)}" for who, ends in equal.ranges.items()
-        ]
-        words = (
-            f"The runs have no range of {name}{whose} in common, so they cannot be compared at "
-            f"equal {name}: {listed(ranges)}{remark}."
-        )
+        words = f"The runs cannot be compared at equal {name}{whose}: {_gap(equal)}{remark}."
         return Compared(equal=equal, effects={}, sentences=(words,))
     first, *others = equal.values
     before = equal.values[first]
@@ -218,8 +212,20 @@ def pareto_front(cells: Sequence[Condition], measure: Measure, cost: str) -> dic
     return {name: i in best for i, name in enumerate(points)}
 
 
-def _range(low: float, high: float, cost: str) -> str:
-    return " to ".join(dict.fromkeys(shown(end, cost) for end in (low, high)))
+def _gap(equal: Equal) -> str:
+    """Name the two runs that share no cost, with enough digits to tell their costs apart.
+
+    The ranges of whole rows would not show the reason, since those may well overlap.
+    """
+    for more in range(15):
+        end, start = (shown(one.cost, equal.cost, more=more) for one in equal.apart)
+        if end != start:
+            break
+    if equal.cost == "parameters":  # all seeds have the same
+        small, large = (named(one.name) for one in equal.apart)
+        return f"{small} has at most {end}, and {large} has at least {start}"
+    short, late = (f"seed {one.seed} of {named(one.name)}" for one in equal.apart)
+    return f"{short} ends at {end}, and {late} is first measured at {start}"
 
 
 def _mean(values: dict[int, float]) -> float:

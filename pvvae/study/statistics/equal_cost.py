@@ -8,6 +8,7 @@ import math
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from itertools import pairwise
+from typing import NamedTuple
 
 from pvvae.study.cells import Condition, looks
 from pvvae.study.outcomes import Outcome, Point
@@ -26,6 +27,14 @@ SAME_COST = 1.01
 """Final costs within this factor count as equal, since a budget is spent in whole steps."""
 
 
+class Measured(NamedTuple):
+    """The cost at which one run was measured."""
+
+    cost: float
+    name: str
+    seed: int
+
+
 @dataclass(frozen=True, kw_only=True)
 class Equal:
     """The values of all arms at one common cost."""
@@ -35,8 +44,8 @@ class Equal:
     """The largest cost that every arm reaches with every seed; None if they share none."""
     values: Mapping[str, Mapping[int, float]]
     """By name, then seed; empty without a common cost."""
-    ranges: Mapping[str, tuple[float, float]]
-    """Least and greatest cost that each was measured at, with any seed."""
+    apart: tuple[Measured, ...] = ()
+    """Without a common cost: the last measurement of one run, and the later first of another."""
 
 
 def value_at(curve: CostCurve, cost: float) -> float | None:
@@ -71,23 +80,19 @@ def at_equal_cost(curves: CostCurves, cost: str) -> Equal:
 
     Curves that have no cost in common are compared at their ends, if those nearly coincide.
     """
-    ranges = {
-        name: (min(c[0][0] for c in seeds.values()), max(c[-1][0] for c in seeds.values()))
-        for name, seeds in curves.items()
-    }
-    every = [curve for seeds in curves.values() for curve in seeds.values()]
-    low = max(curve[0][0] for curve in every)
-    high = min(curve[-1][0] for curve in every)
-    if low > high:
-        if max(curve[-1][0] for curve in every) > SAME_COST * high:
-            return Equal(cost=cost, at=None, values={}, ranges=ranges)
+    every = [(name, seed, one) for name, seeds in curves.items() for seed, one in seeds.items()]
+    latest = max(Measured(curve[0][0], name, seed) for name, seed, curve in every)
+    shortest = min(Measured(curve[-1][0], name, seed) for name, seed, curve in every)
+    if latest.cost > (high := shortest.cost):
+        if max(curve[-1][0] for *_, curve in every) > SAME_COST * high:
+            return Equal(cost=cost, at=None, values={}, apart=(shortest, latest))
         ends = {name: {s: c[-1][1] for s, c in seeds.items()} for name, seeds in curves.items()}
-        return Equal(cost=cost, at=high, values=ends, ranges=ranges)
+        return Equal(cost=cost, at=high, values=ends)
     values = {
         name: {s: v for s, curve in seeds.items() if (v := value_at(curve, high)) is not None}
         for name, seeds in curves.items()
     }
-    return Equal(cost=cost, at=high, values=values, ranges=ranges)
+    return Equal(cost=cost, at=high, values=values)
 
 
 def time_of_curves(cells: Sequence[Condition], measure: Measure) -> str:

@@ -83,7 +83,25 @@ def test_backbones_are_compared_at_equal_cost() -> None:
 def test_a_cost_that_is_common_to_none_is_not_reached() -> None:
     (compared,) = analyse(cost_question(), uncommon_outcomes()).compared
     assert compared.equal.at is None and compared.effects == {}
-    assert compared.equal.ranges == {"cnn": (1e6, 1e6), "vit": (4e6, 4e6)}
+    assert compared.equal.apart == ((1e6, "cnn", 0), (4e6, "vit", 2))
+
+
+@pytest.mark.parametrize(
+    ("minutes", "said"),
+    [
+        ((1, 2, 3, 1.5, 2.5, 3.5), "ends at 1 min, and seed 2 of vit is first measured at 3.5 min"),
+        (
+            (1, 1, 1, 1.001, 1.001, 1.02),
+            "ends at 1 min, and seed 2 of vit is first measured at 1.02 min",
+        ),
+    ],
+)
+def test_rows_whose_ranges_overlap_are_not_said_to_have_none_in_common(minutes, said) -> None:
+    runs = zip(uncommon_outcomes(), minutes, strict=True)
+    found = [replace(one, costs={"seconds": 60.0 * time}) for one, time in runs]
+    (compared,) = analyse(cost_question(), found).compared
+    opening = "The runs cannot be compared at equal training time: seed 0 of cnn"
+    assert compared.sentence == f"{opening} {said}."
 
 
 @pytest.mark.parametrize(

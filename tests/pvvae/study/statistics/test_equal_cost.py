@@ -59,7 +59,7 @@ def test_arms_are_compared_at_the_largest_cost_that_all_reach() -> None:
 def test_arms_without_a_common_cost_are_not_compared() -> None:
     equal = at_equal_cost({"a": {0: [(1.0, 3.0)]}, "b": {0: [(2.0, 3.0)]}}, "parameters")
     assert (equal.at, equal.values) == (None, {})
-    assert equal.ranges == {"a": (1.0, 1.0), "b": (2.0, 2.0)}
+    assert equal.apart == ((1.0, "a", 0), (2.0, "b", 0))
 
 
 def test_runs_whose_budgets_differ_by_rounding_are_compared_at_their_ends() -> None:
@@ -67,10 +67,10 @@ def test_runs_whose_budgets_differ_by_rounding_are_compared_at_their_ends() -> N
     assert (equal.at, equal.values) == (0.180, {"a": {0: 3.0}, "b": {0: 4.0}})
 
 
-def test_ranges_are_of_all_seeds_though_no_cost_is_common_to_them() -> None:
+def test_the_runs_that_share_no_cost_may_be_seeds_of_one_row() -> None:
     seeds = {0: [(10.8, 3.0)], 1: [(11.7, 3.0)]}
     equal = at_equal_cost({"a": seeds, "b": {0: [(11.0, 3.0)]}}, "seconds")
-    assert (equal.at, equal.ranges) == (None, {"a": (10.8, 11.7), "b": (11.0, 11.0)})
+    assert (equal.at, equal.apart) == (None, ((10.8, "a", 0), (11.7, "a", 1)))
 
 
 def test_what_is_no_number_is_on_no_curve() -> None:
