@@ -17,9 +17,10 @@ from pvvae.data.shards.index import ShardIndex
 from pvvae.data.shards.sides import TEST, VALIDATION, sides_of
 from pvvae.errors import ConfigError
 from pvvae.evaluate.moving_camera import cramped, no_room, with_room
+from pvvae.evaluate.stage import SeededClips
 from pvvae.run.interface import Input, Interface
 from pvvae.run.items import ResumableItems
-from pvvae.run.run import Run, RunConfig
+from pvvae.run.run import Run
 
 
 @Interface(
@@ -28,7 +29,7 @@ from pvvae.run.run import Run, RunConfig
     hardware="cpus",
 )
 @dataclass(frozen=True, kw_only=True)
-class Config(ClipShape, RunConfig):
+class Config(ClipShape, SeededClips):
     """Each clip gives one random crop, which is stored uncompressed."""
 
     train: str | None
@@ -72,6 +73,7 @@ class Config(ClipShape, RunConfig):
 
     def _crops(self, name: str, folder: str, limit: int | None) -> HeldOutClips:
         index, sides = ShardIndex.open(folder, cut=True), []
+        seed = self.seed_of_clips if name == "held_out" else self.seed
         if name == "held_out" and self.score_on != "all":
             index.mark_sides(marks := sides_of(index))
             wanted = (VALIDATION, TEST) if self.score_on == "test" else (VALIDATION,)
@@ -86,7 +88,7 @@ class Config(ClipShape, RunConfig):
                 limit=limit,
                 fps=self.fps,
                 partly=True,
-                seed=self.seed,
+                seed=seed,
                 sides=sides,
             )
 
@@ -105,7 +107,7 @@ class Config(ClipShape, RunConfig):
             min_scale=self.min_scale,
             camera_motion=self.camera_motion,
             flips=False,
-            seed=self.seed + (name == "held_out"),  # or clip i of both would move alike
+            seed=seed + (name == "held_out"),  # or clip i of both would move alike
         )
 
 

@@ -14,7 +14,7 @@ from typing import Any
 import torch
 from torch import Tensor
 
-from arch.ranges import Count, Number, Positive
+from arch.ranges import Count, Number, Positive, Seed
 from pvvae import distributed, seeding
 from pvvae.config import check_ranges
 from pvvae.data.held_out import HeldOutClips, held_out_clips, say_left_out
@@ -104,6 +104,8 @@ class SampleFVDConfig:
     random_start: bool | None = None
     """Whether each real clip starts at a seeded random frame of its video, like the denoiser's
     training clips; null takes the first clip of each video."""
+    clip_seed: Seed | None = field(default=None, metadata={"omit_default": True})
+    """Seed of those random frames; null is the run's. A study gives all its seeds the same one."""
     real_features: str | None = None
     """Folder that caches the I3D features of the real clips, and can be shared between runs; null
     recomputes them."""
@@ -381,6 +383,7 @@ class SampleFVD:
         """Clips of the shape that the VAE decodes: ``num``, or all of a side that has fewer."""
         _, groups, height, width = self._latents.shape
         stride = self._backbone.stride
+        seed = self._seed if self._config.clip_seed is None else self._config.clip_seed
         clips = held_out_clips(
             index,
             frames=1 + (groups - 1) * stride.time,
@@ -390,7 +393,7 @@ class SampleFVD:
             stride=self._stride,
             fps=self._fps,
             partly=True,
-            seed=self._seed if self._config.random_start else None,
+            seed=seed if self._config.random_start else None,
             windows=self._windows if self._config.random_start else "first",
             sides=sides,
         )

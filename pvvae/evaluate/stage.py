@@ -5,7 +5,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any, Literal
 
-from arch.ranges import Several, Share, Workers
+from arch.ranges import Seed, Several, Share, Workers
 from pvvae import distributed
 from pvvae.data.clip_shape import FrameSize
 from pvvae.data.scored_clips import for_evaluation
@@ -26,7 +26,21 @@ from pvvae.run.run import Run, RunConfig
 
 
 @dataclass(frozen=True, kw_only=True)
-class DrawingConfig(FrameSize, RunConfig):
+class SeededClips(RunConfig):
+    """Base of configs of stages in which a seed decides the clips that are scored."""
+
+    clip_seed: Seed | None = field(default=None, metadata={"omit_default": True})
+    """Seed that draws the clips to score; null is ``seed``. A study gives all its seeds the same
+    one."""
+
+    @property
+    def seed_of_clips(self) -> int:
+        """``clip_seed``, or else ``seed``."""
+        return self.seed if self.clip_seed is None else self.clip_seed
+
+
+@dataclass(frozen=True, kw_only=True)
+class DrawingConfig(FrameSize, SeededClips):
     """Base of configs of stages that draw clips by their seed."""
 
     num: Several = 2048
@@ -69,7 +83,7 @@ class DrawingConfig(FrameSize, RunConfig):
             height=self.height,
             width=self.width,
             num=self.num,
-            seed=self.seed,
+            seed=self.seed_of_clips,
             frame_stride=frame_stride,
             random_start=random_start or bool(self.added_camera_motion),
             manifest=Path(self.manifest or Path(self.run) / MANIFEST),

@@ -338,7 +338,7 @@ def _results(
             "samples": found.num_generated,
             "skipped": len(real.skipped),
         },
-        seeds={"clips": config.seed, "intervals": config.seed},
+        seeds={"clips": config.seed_of_clips, "intervals": config.seed},
         weights=digests,
         facts={
             "floor": {"fvd": found.floor, "clips": found.num_floor},

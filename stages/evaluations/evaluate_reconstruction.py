@@ -357,7 +357,7 @@ def _results(config: Config, vae: PredictiveVAE, clips: EvaluationClips, found: 
             **found.protocol,
         },
         counts={"clips": len(clips), "skipped": len(clips.skipped)},
-        seeds={"clips": config.seed, "intervals": config.seed, "pad": config.seed},
+        seeds={"clips": config.seed_of_clips, "intervals": config.seed, "pad": config.seed},
         weights={"i3d": weights_digest(I3D_KINETICS), "lpips_alex": weights_digest(LPIPS_ALEX)},
         facts={"latent": vae.backbone.latent_config, **found.facts},
         times=times,

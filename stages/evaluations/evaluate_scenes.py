@@ -18,7 +18,7 @@ from pvvae.evaluate.futures import (
     predicted,
     repeated,
 )
-from pvvae.evaluate.stage import finish_with_results
+from pvvae.evaluate.stage import SeededClips, finish_with_results
 from pvvae.lab.scenes import Pictures, SceneSettings, packaged_pictures
 from pvvae.lab.scenes.held_out import scene_clip
 from pvvae.metrics.intervals import ConfidenceInterval, mean_interval
@@ -28,7 +28,7 @@ from pvvae.model import PredictiveVAE
 from pvvae.pretrained.runs import load_vae
 from pvvae.run.interface import Input, Interface
 from pvvae.run.items import ItemResults, ItemRow, ResumableItems
-from pvvae.run.run import Run, RunConfig
+from pvvae.run.run import Run
 
 PARTS = ("moving", "still")
 """Pixels that moved since the frame before, and all others."""
@@ -38,7 +38,7 @@ RIVALS = ("repeated", "extrapolated")
 
 @Interface(inputs={"vae": Input("weights")}, output="scores", hardware="one_gpu")
 @dataclass(frozen=True, kw_only=True)
-class Config(RunConfig):
+class Config(SeededClips):
     """Scenes 0 .. num - 1 of the run's seed, and the VAE that is shown their beginnings."""
 
     vae: str
@@ -72,7 +72,7 @@ def run(config: Config) -> None:
                 "errors": "RGB of 8 bits, as [0, 1]; over all such pixels of all withheld frames",
             },
             counts={"clips": config.num},
-            seeds={"scenes": config.seed, "intervals": config.seed, "pad": config.seed},
+            seeds={"scenes": config.seed_of_clips, "intervals": config.seed, "pad": config.seed},
         )
         done = {"clips": config.num}
         finish_with_results(record, results, kind="scenes", done=done, beside=done)
@@ -83,7 +83,7 @@ def _row(vae: PredictiveVAE, config: Config, index: int, pictures: Pictures) -> 
     """A scene's PSNR (1, T), and the errors and share (1, withheld) of moving and still pixels."""
     seen = config.observed
     clip = scene_clip(
-        config.scenes, seed=config.seed, index=index, observed=seen, pictures=pictures
+        config.scenes, seed=config.seed_of_clips, index=index, observed=seen, pictures=pictures
     )
     made = {
         "predicted": predicted(vae, clip.frames, observed=seen, seed=config.seed),

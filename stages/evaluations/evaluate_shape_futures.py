@@ -23,20 +23,20 @@ from pvvae.evaluate.futures import (
     predicted,
     repeated,
 )
-from pvvae.evaluate.stage import finish_with_results
+from pvvae.evaluate.stage import SeededClips, finish_with_results
 from pvvae.metrics.intervals import mean_interval
 from pvvae.metrics.results import Results, Value
 from pvvae.pretrained.runs import load_vae
 from pvvae.run.interface import Input, Interface
 from pvvae.run.items import ItemResults, ItemRow, ResumableItems
-from pvvae.run.run import Run, RunConfig
+from pvvae.run.run import Run
 from pvvae.toy.shapes import CLASSES, FRAMES, GROUND, SIDE, draw
 from pvvae.toy.tracking import centres_of
 
 
 @Interface(inputs={"vae": Input("weights")}, output="scores", hardware="one_gpu")
 @dataclass(frozen=True, kw_only=True)
-class Config(RunConfig):
+class Config(SeededClips):
     """New clips like those of ``pvvae data shapes``, and the VAE that is shown their beginnings."""
 
     vae: str
@@ -63,7 +63,7 @@ def run(config: Config) -> None:
             )
         kept = ItemResults(record.folder / "measured")
         for index in ResumableItems(record, range(config.num), kept=kept.has):
-            rng = seeding.numpy_generator(config.seed, "shape futures", index)
+            rng = seeding.numpy_generator(config.seed_of_clips, "shape futures", index)
             clip = draw(CLASSES[index % len(CLASSES)], rng, config.side)
             kept.keep(
                 index, _row(clip, predicted(vae, clip, observed=seen, seed=config.seed), seen)
@@ -78,7 +78,7 @@ def run(config: Config) -> None:
                 ),
             },
             counts={"clips": config.num},
-            seeds={"scenes": config.seed, "intervals": config.seed, "pad": config.seed},
+            seeds={"scenes": config.seed_of_clips, "intervals": config.seed, "pad": config.seed},
         )
         finish_with_results(record, results, kind="shape_futures", done={"clips": config.num})
         kept.discard()

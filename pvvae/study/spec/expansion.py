@@ -14,12 +14,13 @@ from pathlib import Path
 from typing import Any
 
 from pvvae.errors import ConfigError
+from pvvae.run.data_seen import value_at
 from pvvae.run.folder import is_run
 from pvvae.run.inputs import MODULES, changed_inputs, recorded_modules
 from pvvae.run.resume import FREE_KEYS, FREE_WITHIN, bound
 from pvvae.run.scored import SCORE_ON
 from pvvae.stored.hashes import without_later_keys
-from pvvae.study.outcomes import Arm, arm_name, is_any_complete, plain_name
+from pvvae.study.outcomes import Arm, arm_name, is_any_complete, plain_name, read_outcomes
 from pvvae.study.spec import variations
 from pvvae.study.spec.entries import CONFIG, Sets, references, referred
 from pvvae.study.spec.study import Study, check_size
@@ -44,6 +45,12 @@ FindRun = Callable[[Mapping[str, Any]], Path | None]
 """The folder of a finished run of a config, with its seed and inputs, that was made elsewhere."""
 ASSUMED = "assumed"
 """In a resolved config, lists the denoiser's keys that depend on latents yet to be extracted."""
+CLIP_SEED = "clip_seed"
+DRAWING = (
+    *("evaluate_reconstruction", "evaluate_generation", "evaluate_scenes"),
+    *("evaluate_shape_futures", "show_clips", "add_camera_motion"),
+)
+"""The stages in which the seed would draw the clips that are scored, but for ``CLIP_SEED``."""
 
 
 def without_assumed(plain: Mapping[str, Any]) -> dict[str, Any]:
@@ -148,12 +155,48 @@ def expand(
     """
     check_size(study, len(seeds))
     expander = _Expander(study, resolve, sets_of or study.sets, find_run, code_of, modules_of)
-    cells = tuple(expander.cell(arm, seed) for seed in seeds for arm in study.arms)
+    cells = expander.cells(seeds, same_clips=False)
+    if _needs_same_clips(study, cells):
+        same = expander.cells(seeds, same_clips=True)
+        cells = cells if _has_begun(study, _digits(cells) - _digits(same)) else same
     _check_different(cells[: len(study.arms)])
     if study.answer.kind == "benchmark":
         arms = study.arms
         cells = tuple(sorted(cells, key=lambda cell: arms.index(cell.arm)))
     return Expansion(cells=cells)
+
+
+def _needs_same_clips(study: Study, cells: Sequence[Trial]) -> bool:
+    """Whether the seeds would draw the scored clips, and also differ in something else.
+
+    In a study that only scores given models, another draw of clips is all that a seed means.
+    """
+    seeded = [task.plain for cell in cells for task in cell.runs.values() if task.seed is not None]
+    differ = any(plain.get("stage") not in DRAWING for plain in seeded)
+    return differ and any(map(_clip_seed_key, seeded)) and not study.former_defaults
+
+
+def _clip_seed_key(plain: Mapping[str, Any]) -> str | None:
+    """The key that keeps a run's seed from drawing its scored clips, if that key is still unset."""
+    key = CLIP_SEED if plain.get("stage") in DRAWING else None
+    key = f"early.{CLIP_SEED}" if value_at(plain, "early.random_start") else key
+    return key if key and value_at(plain, key) is None else None
+
+
+def _digits(cells: Sequence[Trial]) -> set[str]:
+    return {task.address[:DIGITS] for cell in cells for task in cell.runs.values()}
+
+
+def _has_begun(study: Study, digits: set[str]) -> bool:
+    """Whether the study's own folder has a run with any of these short addresses, or its
+    outcome."""
+    folder = Path(study.folder)
+    stored = (
+        outcome.addresses.get(stage, run[-DIGITS:])
+        for outcome in read_outcomes(folder)
+        for stage, run in outcome.runs.items()
+    )
+    return not digits.isdisjoint((*_by_digits(folder), *stored))
 
 
 def _check_different(cells: Sequence[Trial]) -> None:
@@ -186,8 +229,14 @@ class _Expander:
         self._tasks: dict[str, Task] = {}
         self._labels: dict[str, dict[str, str]] = {}  # factors that had a part in it, by address
         self._there = _runs_there(study)
+        self._same_clips = False
 
-    def cell(self, arm: Arm, seed: int) -> Trial:
+    def cells(self, seeds: Sequence[int], *, same_clips: bool) -> tuple[Trial, ...]:
+        """All cells. With ``same_clips``, every seed is scored on the clips that seed 0 draws."""
+        self._same_clips = same_clips
+        return tuple(self._cell(arm, seed) for seed in seeds for arm in self._study.arms)
+
+    def _cell(self, arm: Arm, seed: int) -> Trial:
         runs: dict[str, Task] = {}
         last = () if self._study.data is None else (self._study.data,)
         for stage in (*self._study.read, *last):
@@ -321,6 +370,9 @@ class _Expander:
         own = {f: label for f, label in arm.items() if self._study.factors[f][label].get(stage)}
         plain, text = self._resolved(stage, arm, own, sets)
         drawn = seed if self._study.stages[stage].seeded else None
+        if self._same_clips and drawn and (key := _clip_seed_key(plain)):
+            sets = sets | {key: 0}
+            plain, text = self._resolved(stage, arm, own, sets)
         needs = {name: task.address for name, task in needed.items()}
         modules = self._modules_of(stage, sets)
         content = [stage, text, drawn, needs, *(sweep[0].identity if sweep[0] else ()), *modules]
