@@ -55,6 +55,11 @@ def counted(count: float, noun: str) -> str:
     return f"{count:,.0f} {noun.removesuffix('s') if round(count) == 1 else noun}"
 
 
+def millions(count: float) -> str:
+    """A number of parameters with all its digits, as a row is named: 0.5M, 20M, 1.2B."""
+    return f"{count / 1e9:.12g}B" if count >= 1e9 else f"{count / 1e6:.12g}M"
+
+
 def named(name: str) -> str:
     """The name of a row within a sentence: in quotation marks if it could be read as prose."""
     return f"“{name}”" if re.search(r"[,\s]|^(all|none|\d.*)$", name) else name

@@ -150,7 +150,8 @@ def curve_doubt(name: str, study: Study, cells: Sequence[Condition]) -> str:
     ends = (smallest, largest)
     starts = [fmean(step_zero(cell, measure).values() or [math.nan]) for cell in ends]
     losses = [fmean(cell.values(measure.name).values()) for cell in ends]
-    if not all(value > 0 for value in (*starts, *losses)):
+    # Networks of other widths begin at other losses, whatever their data.
+    if study.answer.x == "parameters" or not all(value > 0 for value in (*starts, *losses)):
         return ""
     if not 0 < BUILT_IN * math.log(losses[0] / losses[1]) < math.log(starts[0] / starts[1]):
         return ""

@@ -8,6 +8,7 @@ import numpy as np
 
 from pvvae.study.analysis import Analysis
 from pvvae.study.answers.doubts import sized_cells
+from pvvae.study.cells import listed
 from pvvae.study.outcomes import size_name
 from pvvae.study.pages.drawing import (
     GREY,
@@ -24,7 +25,7 @@ from pvvae.study.pages.drawing import (
     size_axis,
     value_axis,
 )
-from pvvae.study.scaling.curves import Gain
+from pvvae.study.scaling.gains import Gain
 from pvvae.study.scaling.power_law import residuals, sample_of
 from pvvae.study.scaling.power_law_analysis import Scaling
 from pvvae.study.scaling.power_law_sentences import identified
@@ -43,7 +44,8 @@ def scaling_plots(analysis: Analysis) -> list[Plot]:
         return []
     study = analysis.study
     plots = [_over_sizes(analysis, one) for one in dict.fromkeys((study.drawn, *study.scores))]
-    plots[1:1] = [_gain(analysis, g) for g in analysis.laws.gains[:1]]
+    gains = [g for g in analysis.laws.gains if g.measure == study.answer.y and not g.left_out]
+    plots[1:1] = [_gains(analysis, gains)] if gains else []
     if laws := {name: law for name, law in analysis.laws.found.items() if identified(law)}:
         plots += [_misses(analysis, laws), _excess(analysis, laws)]
     return [plot for plot in plots if plot is not None]
@@ -129,26 +131,31 @@ def _forecast(axes: Any, forecast: SizeForecast, look: Look) -> list[float]:
     loss = forecast.loss
     ends = [loss.low, loss.high] if math.isfinite(loss.high) else []
     axes.plot([forecast.seen] * len(ends), ends, "_-", color=look["color"], linewidth=0.7)
-    axes.plot([forecast.seen], [loss.value], zorder=1.5, **FORECAST)
+    axes.plot([forecast.seen], [loss.value], zorder=1.5, **FORECAST | {"color": look["color"]})
     largest = max(run.size for run in forecast.fitted)
     axes.plot([largest, forecast.seen], [forecast.trivial] * 2, zorder=1.5, **TRIVIAL)
     return [loss.value, *(end for end in ends if 0.5 < end / loss.value < 2)]
 
 
-def _gain(analysis: Analysis, gain: Gain) -> Plot:
-    measure, look = analysis.study.drawn, _looks(analysis)[gain.curve]
-    factor, unit = (100.0, "%") if gain.trend.relative else (1.0, measure.unit)
+def _gains(analysis: Analysis, gains: Sequence[Gain]) -> Plot:
+    """The gain of each curve over the one that all are compared with."""
+    measure, looks, values = analysis.study.drawn, _looks(analysis), [0.0]
+    factor, unit = (100.0, "%") if gains[0].trend.relative else (1.0, measure.unit)
     y = f"change in {measure.label}" + (f" ({unit})" if unit else "")
     with drawing("scaling-gain", x=_size_label(analysis), y=y) as axes:
         axes.axhline(0.0, color=GREY, linewidth=0.8)
-        ends = [one.interval or (one.change, one.change) for one in gain.effects]
-        band(axes, gain.sizes, np.multiply(factor, ends).tolist(), look)
-        seeds = [[factor * change for change in one.changes] for one in gain.effects]
-        _runs(axes, gain.sizes, seeds, look)
-        axes.plot(gain.sizes, [factor * one.change for one in gain.effects], **look)
-        size_axis(axes, gain.sizes)
-        value_axis(axes, [0.0, *(value for one in seeds for value in one)])
-        title = f"{gain.curve} compared with {gain.against}"
+        for gain in gains:
+            look = looks[gain.curve]
+            ends = [one.interval or (one.change, one.change) for one in gain.effects]
+            band(axes, gain.sizes, np.multiply(factor, ends).tolist(), look)
+            seeds = [[factor * change for change in one.changes] for one in gain.effects]
+            _runs(axes, gain.sizes, seeds, look)
+            axes.plot(gain.sizes, [factor * one.change for one in gain.effects], **look)
+            values += [value for one in seeds for value in one]
+        size_axis(axes, {size for gain in gains for size in gain.sizes})
+        value_axis(axes, values)
+        legend(axes, _named({gain.curve: looks[gain.curve] for gain in gains}))
+        title = f"{listed([gain.curve for gain in gains])} compared with {gains[0].against}"
         marks = "dot: mean, among its seeds; band: 95% interval"
         return finished(axes, "scaling-gain", title=title, marks=marks)
 

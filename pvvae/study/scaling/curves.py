@@ -1,17 +1,15 @@
-"""The answer of a scaling study: each curve's law and forecasts, and the gain between two."""
+"""The answer of a scaling study: each curve's law and forecasts, and how the curves compare."""
 
-import math
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from itertools import pairwise
 
-import numpy as np
-
 from pvvae.errors import ConfigError
-from pvvae.study.answers.claims import change_words, effect_of, is_relative, sentence_of
-from pvvae.study.answers.doubts import curve_doubt, sized_cells, step_zero
-from pvvae.study.cells import Condition, listed
+from pvvae.study.answers.claims import effect_of, sentence_of
+from pvvae.study.answers.doubts import TRIVIAL, curve_doubt, sized_cells
+from pvvae.study.cells import Condition
 from pvvae.study.outcomes import size_name
+from pvvae.study.scaling.gains import Gain, gain_sentence, gains_of, leading_pair
 from pvvae.study.scaling.power_law import (
     APART,
     Repetition,
@@ -22,6 +20,7 @@ from pvvae.study.scaling.power_law import (
     repetitions,
 )
 from pvvae.study.scaling.power_law_analysis import (
+    FEWEST,
     ExponentDifference,
     Scaling,
     difference_of_exponents,
@@ -31,6 +30,8 @@ from pvvae.study.scaling.power_law_analysis import (
 from pvvae.study.scaling.power_law_sentences import (
     ONE_SEED,
     about,
+    all_forecasts,
+    all_laws,
     difference_sentence,
     doubling_sentence,
     forecast_sentences,
@@ -45,162 +46,11 @@ from pvvae.study.scaling.stored_forecasts import (
     forecast_tests,
     rows_of_size,
 )
-from pvvae.study.spec.entries import Measure
 from pvvae.study.spec.study import Study
-from pvvae.study.statistics.effects import Effect, paired_effect
 from pvvae.study.wording import counted, named
 
-# --- Whether the gain of one curve over another grows with the data
-
-
-@dataclass(frozen=True, kw_only=True)
-class Gain:
-    """How the difference between two curves changes with the size."""
-
-    curve: str
-    against: str
-    measure: str
-    sizes: tuple[float, ...]
-    """The sizes that both curves have, in ascending order."""
-    effects: tuple[Effect, ...]
-    """The paired change from ``against`` to ``curve`` at each size."""
-    trend: Effect
-    """By how much that ratio or difference changes with ten times the size. Each seed gives one
-    slope over the logarithm of the size, and the interval is over those slopes."""
-    grows: bool | None
-    """Whether the gain grows or shrinks; None if the interval allows both."""
-    left_out: tuple[float, ...] = ()
-    """The sizes that are left out because one of their runs is no better than at step 0."""
-
-
-def gain_over_sizes(
-    study: Study,
-    cells: Sequence[Condition],
-    measure: Measure,
-    curve: str,
-    against: str,
-    *,
-    only_learned: bool = False,
-) -> Gain | None:
-    """Fit the trend of the gain of ``curve``; None unless a seed has three sizes on both curves.
-
-    Rows that have learned nothing score alike on both curves, which can fake a growing gain.
-    ``only_learned`` leaves out their sizes.
-    """
-    others = sized_cells(against, study, cells, measure=measure)
-    pairs, left_out = [], []
-    for size, cell in sized_cells(curve, study, cells, measure=measure):
-        # The same row of the other curve, or in a benchmark its row of about the same size.
-        near = [
-            other
-            for own, other in others
-            if (
-                {**other.arm, study.answer.by: curve} == dict(cell.arm)
-                if study.answer.by
-                else abs(math.log(own / size)) < math.log(APART)
-            )
-        ]
-        if only_learned and any(_has_unlearned_run(row, measure) for row in (cell, *near[:1])):
-            left_out.append(size)
-        elif near and cell.comparable(measure).keys() & near[0].comparable(measure).keys():
-            pairs.append((size, cell.comparable(measure), near[0].comparable(measure)))
-    relative = is_relative(measure, (v for _, *both in pairs for one in both for v in one.values()))
-    by_seed: dict[int, list[tuple[float, float]]] = {}
-    for size, own, theirs in pairs:
-        for seed in own.keys() & theirs.keys():
-            step = math.log(own[seed] / theirs[seed]) if relative else own[seed] - theirs[seed]
-            by_seed.setdefault(seed, []).append((size, step))
-    slopes = {
-        seed: float(np.polyfit(np.log10(sizes), steps, 1)[0])
-        for seed, points in by_seed.items()
-        for sizes, steps in [zip(*points, strict=True)]
-        if has_enough_sizes(sizes)
-    }
-    after = {seed: math.exp(slope) if relative else slope for seed, slope in slopes.items()}
-    trend = paired_effect(after, dict.fromkeys(after, float(relative)), relative=relative)
-    if trend is None:
-        return None
-    effects = (paired_effect(own, theirs, relative=relative) for _, own, theirs in pairs)
-    return Gain(
-        curve=curve,
-        against=against,
-        measure=measure.name,
-        sizes=tuple(size for size, _, _ in pairs),
-        effects=tuple(filter(None, effects)),
-        trend=trend,
-        grows=(trend.change > 0) == measure.higher_is_better if trend.seen else None,
-        left_out=tuple(left_out),
-    )
-
-
-def _has_unlearned_run(cell: Condition, measure: Measure) -> bool:
-    starts, sign = step_zero(cell, measure), -1 if measure.higher_is_better else 1
-    values = cell.values(measure.name).items()
-    return any(sign * value >= sign * starts[seed] for seed, value in values if seed in starts)
-
-
-def gain_sentence(gain: Gain, measure: Measure, *, size: str) -> str:
-    """Whether the gain grows, with its trend and its values at both ends.
-
-    A curve that is worse at both ends has a disadvantage, and not a gain. The sentence that leaves
-    out sizes follows the one that has them all, and so gives only the trend.
-    """
-    ends, sign = (gain.effects[0], gain.effects[-1]), 1 if measure.higher_is_better else -1
-    is_behind = all(sign * one.change < 0 for one in ends)
-    noun, word = ("disadvantage", "against") if is_behind else ("gain", "over")
-    verdict = "does not clearly change"
-    if gain.grows is not None:
-        verdict = "grows" if gain.grows != is_behind else "shrinks"
-    kind = "ratio" if gain.trend.relative else "difference"
-    trend = (
-        f"the {kind} changes by {change_words(gain.trend, measure.unit)} with each tenfold increase"
-    )
-    if gain.left_out:
-        sizes = listed([counted(one, size) for one in gain.left_out])
-        said = f"the {noun} {verdict}, and " if gain.trend.interval else ""
-        return (
-            f"Without the rows of {sizes}, where a run is no better than at step 0, {said}{trend}."
-        )
-    subject = f"{noun} of {named(gain.curve)} {word} {named(gain.against)}"
-    opening = f"The {subject} {verdict} with the data"
-    if gain.trend.interval is None:
-        opening = f"One seed cannot say whether the {subject} grows with the data"
-    first, last = (
-        f"{change_words(replace(one, change=abs(one.change), interval=None), measure.unit)} "
-        f"{'higher' if one.change > 0 else 'lower'}"
-        if one.change
-        else "the same"
-        for one in ends
-    )
-    return (
-        f"{opening}: its {measure.label} is {first} with {counted(gain.sizes[0], size)} and {last} "
-        f"with {gain.sizes[-1]:,.0f}, and {trend}."
-    )
-
-
-def _gains(study: Study, cells: Sequence[Condition], curves: Sequence[str]) -> list[Gain]:
-    """The gain in each measure, beginning with ``answer.y``, if the study has two curves.
-
-    It is that of the curve that a claim tests, or else the one that ends ahead.
-    """
-    if len(curves) != 2 or not (main := gain_over_sizes(study, cells, study.drawn, *curves)):
-        return []
-    sides = (
-        [study.answer.curve_of(study.arm(side)) or "" for side in (claim.arm, claim.against)]
-        for claim in study.comparisons
-    )
-    is_ahead = (main.effects[-1].change > 0) == study.drawn.higher_is_better
-    better_first = curves if is_ahead else curves[::-1]
-    pair = next((pair for pair in sides if set(pair) == set(curves)), better_first)
-    measures = dict.fromkeys((study.drawn, *study.scores))
-    gains = [gain for one in measures if (gain := gain_over_sizes(study, cells, one, *pair))]
-    learned = gain_over_sizes(study, cells, study.drawn, *pair, only_learned=True)
-    # A baseline, such as the PCA, is the same on both curves.
-    others = [gain for gain in gains[1:] if any(any(one.changes) for one in gain.effects)]
-    return [gains[0], *([learned] if learned and learned.left_out else []), *others]
-
-
-# --- The whole answer
+NETWORKS = "backbone"
+"""The factor whose values are the networks of a comparison."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -242,24 +92,46 @@ def answer_scaling(study: Study, cells: Sequence[Condition]) -> ScalingAnswer:
     doubts = {name: doubt for name in names if (doubt := curve_doubt(name, study, cells))}
     curves = {name: _curve(study, cells, name, doubt=doubts.get(name, "")) for name in names}
     found = {name: curve.law for name, curve in curves.items() if curve.law}
-    gains = [] if doubts else _gains(study, cells, names)
+    pairs = _against_baseline(study)
+    as_gaps, wanted = bool(pairs), study.scores
+    if as_gaps:  # each pair would otherwise get a sentence for each of a dozen artefacts
+        wanted = tuple(one for one in wanted if one.of or not one.optional)
+        wanted = tuple(one for one in wanted if not one.value.startswith(TRIVIAL))
+    pairs = pairs or leading_pair(study, cells, names)
+    sound = [pair for pair in pairs if doubts.keys().isdisjoint(pair)]
+    gains = [gain for pair in sound for gain in gains_of(study, cells, pair, wanted)]
     measures = {measure.name: measure for measure in study.columns}
-    of_gains = [gain_sentence(gain, measures[gain.measure], size=size) for gain in gains]
+    of_gains = {
+        gain: gain_sentence(gain, measures[gain.measure], size=size, as_gap=as_gaps)
+        for gain in gains
+    }
+    main = {gain: line for gain, line in of_gains.items() if gain.measure == answer.y}
     # The curve whose gain is stated comes first.
     said = sorted(curves.items(), key=lambda item: bool(gains) and item[0] != gains[0].curve)
     verdicts = [line for _, curve in said for line in curve.verdict]
     asked = [line for _, curve in said for line in curve.asked]
-    main = sum(gain.measure == answer.y for gain in gains)
-    first = [*of_gains[:main], *verdicts]
+    first = [*main.values(), *verdicts]
     first[2:2] = asked[:1]
     if any(law.intervals is None for name, law in found.items() if name not in doubts):
         first.insert(2, ONE_SEED)
+    if as_gaps and main:
+        first = [*_overview(study, curves, pairs, main, doubts), *verdicts, *asked[:1]]
+        of_gains = {gain: line for gain, line in of_gains.items() if gain not in main}
     details = [line for _, curve in said for line in curve.details]
-    differences, compared = _differences({n: law for n, law in found.items() if n not in doubts})
+    laws = {name: law for name, law in found.items() if name not in doubts}
+    neighbours = [pair[::-1] for pair in pairs] if as_gaps else pairwise(laws)
+    differences, compared = _differences(laws, [p for p in neighbours if laws.keys() >= set(p)])
     on_curves = [cell for cell in cells if answer.curve_of(cell.arm) is not None]
     repeated = repetitions(on_curves, answer.x)
-    rest = [repetition_sentence(repeated, size=size), _at_limit(on_curves)]
-    sentences = (*first, *asked[1:], *details, *of_gains[main:], *compared, *rest)
+    lengths = [repetition_sentence(repeated, size=size)]
+    if as_gaps:  # networks of equal cost differ in their steps
+        rows = {name: [c for c in cells if answer.curve_of(c.arm) == name] for name in names}
+        lengths = [
+            repetition_sentence(repetitions(own, answer.x), size=size, name=name)
+            for name, own in rows.items()
+        ]
+    rest = [*lengths, _at_limit(on_curves)]
+    sentences = (*first, *asked[1:], *details, *of_gains.values(), *compared, *rest)
     return ScalingAnswer(
         found=found,
         differences=differences,
@@ -269,6 +141,37 @@ def answer_scaling(study: Study, cells: Sequence[Condition]) -> ScalingAnswer:
         forecasts=tuple(test for curve in curves.values() for test in curve.forecasts),
         gains=tuple(gains),
     )
+
+
+def _against_baseline(study: Study) -> list[tuple[str, str]]:
+    """Each other network with the first, if the curves are those of networks."""
+    if (study.answer.kind, study.answer.by) != ("scaling", NETWORKS):
+        return []
+    first = study.arm({})[NETWORKS]
+    return [(name, first) for name in study.factors[NETWORKS] if name != first]
+
+
+def _overview(
+    study: Study,
+    curves: Mapping[str, _Curve],
+    pairs: Sequence[tuple[str, str]],
+    gaps: Mapping[Gain, str],
+    doubts: Mapping[str, str],
+) -> list[str]:
+    """The three lines of an answer about several curves: their gaps, forecasts and laws."""
+    loss, size = study.drawn.label, size_name(study.answer.x)
+    lines = []
+    for one, other in pairs:
+        unknown = (
+            f"These runs cannot tell how the gap between {named(one)} and {named(other)} changes, "
+            f"since no seed has {FEWEST} different sizes of both."
+        )
+        own = [line for gain, line in gaps.items() if gain.curve == one]
+        lines += own or [doubts.get(one, unknown)]
+    sound = {name: curve for name, curve in curves.items() if name not in doubts}
+    tests = [test for curve in sound.values() for test in curve.forecasts]
+    laws = {name: curve.law for name, curve in sound.items()}
+    return [" ".join(lines), all_forecasts(tests, loss=loss, size=size), all_laws(laws, loss=loss)]
 
 
 def _curve(study: Study, cells: Sequence[Condition], curve: str, *, doubt: str) -> _Curve:
@@ -327,11 +230,11 @@ def _last_step(study: Study, cells: Sequence[Condition], curve: str, name: str) 
 
 
 def _differences(
-    laws: Mapping[str, Scaling],
+    laws: Mapping[str, Scaling], pairs: Sequence[tuple[str, str]]
 ) -> tuple[dict[tuple[str, str], ExponentDifference], list[str]]:
-    """The differences between the exponents of neighbouring curves, and their sentences."""
+    """The differences between the exponents of these pairs of curves, and their sentences."""
     found, sentences = {}, []
-    for one, other in pairwise(laws):
+    for one, other in pairs:
         try:
             found[one, other] = difference_of_exponents(laws[one].fitted, laws[other].fitted)
         except ConfigError:

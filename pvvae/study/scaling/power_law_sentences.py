@@ -1,7 +1,7 @@
 """A scaling law over one size in words: its verdict, its fit and its forecasts."""
 
 import math
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from statistics import fmean
 
 import numpy as np
@@ -95,12 +95,28 @@ def _verdict(found: Scaling, loss: str, size: str) -> str:
     return f"the {loss} does not clearly fall: it goes {ends}, which is a change of {change}"
 
 
-def _form(found: Scaling) -> str:
-    """A phrase that gives the law's exponent and floor."""
+def all_laws(laws: Mapping[str, Scaling | None], *, loss: str) -> str:
+    """The exponent of each curve's law in one sentence."""
+    known = {name: law for name, law in laws.items() if law and identified(law)}
+    each = [f"{_exponent(law)} for {named(name)}" for name, law in known.items()]
+    clauses = [f"the power law of the {loss} has an exponent of {listed(each)}"] * bool(each)
+    if not all(law.is_tested for law in known.values()):
+        clauses[0] += ", but three sizes cannot test a law"
+    if without := [named(name) for name in laws if name not in known]:
+        clauses.append(f"the runs give no power law for {listed(without)}")
+    return about("", "; ".join(clauses))
+
+
+def _exponent(found: Scaling) -> str:
     ends = found.intervals
     exponent = estimate_words(found.exponent, ends.exponent if ends else None, level=LEVEL)
-    if ends and at_edge(np.array(ends.exponent))[1]:
-        exponent = f"{exponent.removesuffix(')')} or more)"
+    is_open = ends and at_edge(np.array(ends.exponent))[1]
+    return f"{exponent.removesuffix(')')} or more)" if is_open else exponent
+
+
+def _form(found: Scaling) -> str:
+    """A phrase that gives the law's exponent and floor."""
+    ends, exponent = found.intervals, _exponent(found)
     floor = estimate_words(found.floor, ends.floor if ends else None, level=LEVEL, least=3)
     shows = not found.pure and (ends is None or ends.floor[0] > NO_FLOOR * found.floor)
     law = f"an exponent of {exponent} and {f'a floor of {floor}' if shows else 'no clear floor'}"
@@ -141,11 +157,10 @@ def too_few_sizes(name: str, seen: Sequence[float], *, size: str, is_cut: bool) 
     """Why a curve has no law. ``is_cut`` says that runs ended before they had seen their data."""
     amounts = f"{listed([f'{one:,.0f}' for one in seen])} {size}"
     remedy = "train for more steps, or choose smaller subsets" if is_cut else "add further sizes"
-    return about(
-        name,
-        f"the runs have seen only {counted(len(seen), 'different amounts')} of data ({amounts}), "
-        f"but a scaling law needs {FEWEST}; {remedy}",
-    )
+    few = f"the runs have seen only {counted(len(seen), 'different amounts')} of data"
+    if size == "parameters":
+        few = f"the network has only {counted(len(seen), 'different sizes')}"
+    return about(name, f"{few} ({amounts}), but a scaling law needs {FEWEST}; {remedy}")
 
 
 def difference_sentence(
@@ -175,27 +190,28 @@ def difference_sentence(
     )
 
 
-def repetition_sentence(found: Sequence[Repetition], *, size: str) -> str:
+def repetition_sentence(found: Sequence[Repetition], *, size: str, name: str = "") -> str:
     """Whether steps or epochs were kept equal; empty where runs do not say."""
     if len(found) < 2:
         return ""
     first, last = found[0], found[-1]
     steps = {bound for one in found for bound in one.steps}
     epochs = {bound for one in found for bound in one.epochs}
+    sizes = f"sizes of {named(name)}" if name else "sizes"
     if len(steps) == 1:
         return (
-            f"All sizes were trained for {steps.pop():,.0f} steps, which is "
+            f"All {sizes} were trained for {steps.pop():,.0f} steps, which is "
             f"{_epochs(first.epochs[1])} epochs with {counted(first.size, size)} and "
             f"{_epochs(last.epochs[0])} with {last.size:,.0f}."
         )
     if len(epochs) == 1:
         return (
-            f"All sizes were trained for {_epochs(epochs.pop())} epochs, which is "
+            f"All {sizes} were trained for {_epochs(epochs.pop())} epochs, which is "
             f"{first.steps[1]:,.0f} steps with {counted(first.size, size)} and "
             f"{last.steps[0]:,.0f} with {last.size:,.0f}."
         )
     return (
-        f"The sizes differ both in their steps ({min(steps):,.0f} to {max(steps):,.0f}) and in "
+        f"The {sizes} differ both in their steps ({min(steps):,.0f} to {max(steps):,.0f}) and in "
         f"their epochs ({_epochs(min(epochs))} to {_epochs(max(epochs))})."
     )
 
@@ -236,16 +252,19 @@ def target_sentence(name: str, found: Scaling, *, loss: str, size: str) -> str:
     if (needed := found.needed) is None or not identified(found):
         return ""
     target = f"{needed.target:{loss_format(needed.target)}}"
+    more, which = "more data", "how much data"
+    if size == "parameters":
+        more, which = "a larger network", "which size"
     if found.sizes[-1] in found.withheld and found.fall.last < found.floor:
         return about(
             name,
             f"the {loss} with {counted(found.sizes[-1], size)} is already below the law's floor, "
-            f"so the law cannot say how much data brings it to {target}",
+            f"so the law cannot say {which} brings it to {target}",
         )
     if math.isinf(needed.size):
         verb = "may" if needed.interval and math.isfinite(needed.interval[0]) else "will"
         floor = "which is below the law's floor"
-        return about(name, f"more data alone {verb} not bring the {loss} to {target}, {floor}")
+        return about(name, f"{more} alone {verb} not bring the {loss} to {target}, {floor}")
     amount = f"about {_rounded(needed.size)} {size}{_range(needed.interval)}"
     return about(name, f"bringing the {loss} to {target} needs {amount}")
 
@@ -261,13 +280,27 @@ def _rounded(size: float) -> str:
     return f"{float(f'{size:.2g}'):,.0f}"
 
 
+def all_forecasts(tests: Sequence[ForecastTest], *, loss: str, size: str) -> str:
+    """Each curve's forecast for the largest amount in one sentence; empty if there is none."""
+    amount, clauses = max((test.forecast.amount for test in tests), default=0), []
+    for test in (test for test in tests if test.forecast.amount == amount):
+        kind = "stored" if test.is_stored else "after-the-fact" if test.results else "provisional"
+        said = f"the {kind} forecast for {named(test.forecast.curve)} is {_expected(test)}"
+        clauses.append(said + (f", which was {off_by(test.errors[0])}" if test.results else ""))
+    return f"For the {loss} with {counted(amount, size)}, {'; '.join(clauses)}." * bool(clauses)
+
+
+def _expected(test: ForecastTest) -> str:
+    loss = test.forecast.loss
+    return estimate_words(loss.value, (loss.low, loss.high), level=LEVEL, least=4)
+
+
 def forecast_sentences(
     name: str, test: ForecastTest, *, loss: str, size: str, seeds: int
 ) -> list[str]:
     """A forecast with its test, if it has one, and then what qualifies it."""
     forecast, sizes = test.forecast, sorted({run.size for run in test.forecast.fitted})
-    low, high = ends = forecast.loss.low, forecast.loss.high
-    value = estimate_words(forecast.loss.value, ends, level=LEVEL, least=4)
+    low, high, value = forecast.loss.low, forecast.loss.high, _expected(test)
     amount, trivial = counted(forecast.amount, size), loss_format(forecast.trivial)
     subject = f"the forecast for {amount}"
     notes = [f"{subject} was fitted to {len(sizes)} sizes from {sizes[0]:,.0f} to {sizes[-1]:,.0f}"]
@@ -275,7 +308,9 @@ def forecast_sentences(
         notes[0] += ", which are too few to test the law that it assumes"
     else:
         notes[0] += ", and averages several laws that leave out more and more of the small sizes"
-    if forecast.seen < forecast.amount:
+    if forecast.x == "parameters" and forecast.seen != forecast.amount:
+        notes.append(f"{subject} is moved to the {forecast.seen:,.0f} that the network has reached")
+    elif forecast.seen < forecast.amount:
         notes.append(f"{subject} allows for a run seeing only {forecast.seen:,.0f} of them")
     if not test.is_current:
         notes.append(f"{subject} was made from other runs than those that the study has now")

@@ -7,7 +7,7 @@ trivial forecast that more data changes nothing.
 
 import math
 from collections.abc import Sequence
-from dataclasses import asdict, dataclass
+from dataclasses import asdict, dataclass, replace
 from pathlib import Path
 from statistics import fmean
 
@@ -30,6 +30,7 @@ from pvvae.study.scaling.power_law import (
 from pvvae.study.scaling.power_law_analysis import forecast_at
 from pvvae.study.spec.expansion import RUNS
 from pvvae.study.spec.study import Study
+from pvvae.study.wording import millions
 
 SAME_SIZE = 0.05
 """The share by which a row's size may differ from the amount that it tests. Ours: users rarely know
@@ -80,7 +81,9 @@ class ForecastTest:
 
 
 def has_size(outcome: Outcome, x: str, amount: float) -> bool:
-    """Whether a run was given about this amount, even if it ended before it had seen all of it."""
+    """Whether a run was given about this amount, even if it did not see or reach all of it."""
+    if x == "parameters" and outcome.arm.get(x) == millions(amount):
+        return True
     size = outcome.data.get(x, outcome.costs.get(x, math.nan))
     if x == "unique_samples":
         size /= min(outcome.data.get("epochs") or 1.0, 1.0)
@@ -103,17 +106,21 @@ def make_size_forecast(
     if not has_enough_sizes(run.size for run in runs) or min(run.loss for run in runs) <= 0:
         return None
     seen = min(amount, most_seen(rows, answer.x))
-    value, ends = forecast_at(runs, seen)
     return SizeForecast(
         curve=curve,
         x=answer.x,
         y=answer.y,
         amount=amount,
         seen=seen,
-        loss=Estimate(value, *(ends or (0.0, math.inf))),
+        loss=_loss_at(runs, seen),
         trivial=fmean(run.loss for run in runs if run.size == runs[-1].size),
         fitted=tuple(runs),
     )
+
+
+def _loss_at(runs: Sequence[Observation], size: float) -> Estimate:
+    value, ends = forecast_at(runs, size)
+    return Estimate(value, *(ends or (0.0, math.inf)))
 
 
 def forecast_tests(study: Study, curve: str, rows: Sequence[Condition]) -> list[ForecastTest]:
@@ -128,12 +135,15 @@ def forecast_tests(study: Study, curve: str, rows: Sequence[Condition]) -> list[
     for amount in sorted({*stored, *answer.forecast}):
         if forecast := stored.get(amount) or make_size_forecast(study, curve, rows, amount):
             testing = rows_of_size(rows, answer.x, amount)
+            seen = seen_size(testing[0], answer.x) if testing else None
+            if answer.x == "parameters" and seen:  # the same laws, at the size that was reached
+                forecast = replace(forecast, seen=seen, loss=_loss_at(forecast.fitted, seen))
             test = ForecastTest(
                 forecast=forecast,
                 is_stored=amount in stored,
                 is_current=set(forecast.fitted) <= runs,
                 results=tuple(loss for row in testing for loss in row.values(answer.y).values()),
-                seen=seen_size(testing[0], answer.x) if testing else None,
+                seen=seen,
             )
             found.append(test)
     return found
@@ -193,12 +203,11 @@ def store_forecasts(study: Study, outcomes: Sequence[Outcome]) -> list[Path]:
             continue
         if curve_doubt(curve, study, cells):
             continue
+        # Rows that the study no longer lists count too, since their results are known.
+        known = [one for one in outcomes if answer.curve_of(one.arm) in (curve, None)]
         for amount in answer.forecast:
             before = stored.get((curve, amount))
-            # Rows that the study no longer lists count too, since their results are known.
-            if any(has_size(one, answer.x, amount) for one in outcomes) or (
-                before and may_have_begun
-            ):
+            if any(has_size(one, answer.x, amount) for one in known) or (before and may_have_begun):
                 continue
             forecast = make_size_forecast(study, curve, rows, amount)
             if forecast and not (before and set(forecast.fitted) <= set(before.fitted)):
