@@ -3,7 +3,7 @@
 import os
 from pathlib import Path
 
-from pvvae.config.codec import SHIPPED_CONFIGS
+from pvvae.config.sources import SHIPPED_CONFIGS
 
 
 def config_named(name: str) -> Path:

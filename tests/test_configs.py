@@ -14,7 +14,7 @@ from launchers.recipe.overfit import JUDGED
 from launchers.tables.generation import GenerationTable
 from launchers.tables.reconstruction import ReconstructionTable
 from pvvae import config as codec
-from pvvae.config.codec import SHIPPED_CONFIGS
+from pvvae.config.sources import SHIPPED_CONFIGS
 from pvvae.pretrained import box as box_module
 from pvvae.report.tables.paper import ROWS, Kind
 from stages import program

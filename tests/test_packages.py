@@ -132,7 +132,7 @@ def test_the_wheel_trains_an_extended_config_beside_namesakes(elsewhere, shards,
 def test_the_wheel_tells_its_configs_from_a_users_file_among_them(elsewhere):
     (folder,) = (elsewhere / "fresh/lib").glob("python*/site-packages/launchers/configs")
     (folder / "sizes/lab.yaml").write_text("extends: mini.yaml")
-    code = "import sys, pathlib; from pvvae.config.codec import shipped_name; "
+    code = "import sys, pathlib; from pvvae.config.sources import shipped_name; "
     code += "print(*(shipped_name(pathlib.Path(one)) for one in sys.argv[1:]))"
     files = folder / "sizes/mini.yaml", folder / "sizes/lab.yaml"
     names = give(elsewhere, "fresh/bin/python", "-c", code, *files)

@@ -17,7 +17,7 @@ import numpy as np
 import torch
 from torch import nn
 
-from pvvae.config.codec import SHIPPED_CONFIGS
+from pvvae.config.sources import SHIPPED_CONFIGS
 from pvvae.data.video.crops import resize_short_side
 from pvvae.data.video.pixels import to_pixels, to_uint8
 from pvvae.data.video.video import Frames, read_video

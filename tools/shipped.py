@@ -5,9 +5,8 @@ python -m tools.shipped
 Run it after you have edited a shipped config, or added its name to configs/shipped.txt.
 """
 
-from pvvae.config.authors import by_digest
-from pvvae.config.codec import SHIPPED_CONFIGS, SHIPPED_LIST
 from pvvae.config.reading import read_config_file
+from pvvae.config.sources import SHIPPED_CONFIGS, SHIPPED_LIST, by_digest
 
 FILE = SHIPPED_CONFIGS / SHIPPED_LIST
 

@@ -11,7 +11,7 @@ from arch.interface import BackboneConfig, DenoiserConfig
 from launchers.gpu_checks.declarations import Figure
 from pvvae import config as codec
 from pvvae import distributed
-from pvvae.config.codec import SHIPPED_CONFIGS
+from pvvae.config.sources import SHIPPED_CONFIGS
 from pvvae.evaluate.timing.rounds import interleaved, timed
 from pvvae.evaluate.timing.speed import now
 from pvvae.plan.trials.trial import TIMES

@@ -20,7 +20,7 @@ from launchers.tuning.group import Group
 from launchers.tuning.search import trials_of
 from launchers.tuning.worker import NO_MEMORY
 from pvvae import distributed
-from pvvae.config.codec import SHIPPED_CONFIGS
+from pvvae.config.sources import SHIPPED_CONFIGS
 from pvvae.data.clips import SentClips, one_ahead
 from pvvae.data.video.pixels import to_pixels
 from pvvae.denoiser.config import DenoiserTrainingConfig

@@ -21,9 +21,9 @@ from launchers.jobs.single import is_single, run_single
 from launchers.shipped_configs import as_typed
 from pvvae import config as codec
 from pvvae.allocation import refuse_copies
-from pvvae.config.codec import SHIPPED_CONFIGS
 from pvvae.config.layers import Change, completed, config_changes, with_origins
 from pvvae.config.overrides import dotted, write_override
+from pvvae.config.sources import SHIPPED_CONFIGS
 from pvvae.errors import ConfigError
 from pvvae.launch import python_module
 from pvvae.run.progress import log_line

@@ -44,9 +44,9 @@ from launchers.recipe.recipe import RecipeRequest, is_variable
 from launchers.recipe.sizes import MOST_GPUS, Size, read_size
 from launchers.slurm.queue import last_line
 from pvvae import config as codec
-from pvvae.config.authors import ConfigFile, config_files
 from pvvae.config.layers import Change, file_change, overrulings, typed_changes
 from pvvae.config.overrides import dotted, write_override
+from pvvae.config.sources import ConfigFile, config_files
 from pvvae.errors import ConfigError, one_line
 from pvvae.files import write_json
 from pvvae.run import signals

@@ -12,8 +12,8 @@ from launchers.recipe.optimizer import PAPERS, named_optimizer
 from launchers.recipe.recipe import PREPARE, Recipe, apply_recipe
 from launchers.recipe.sizes import read_size
 from pvvae.config import read_overrides
-from pvvae.config.codec import SHIPPED_CONFIGS
 from pvvae.config.layers import Change
+from pvvae.config.sources import SHIPPED_CONFIGS
 from pvvae.errors import ConfigError
 from pvvae.run.interface import Output
 from pvvae.toy.shapes import BALLS

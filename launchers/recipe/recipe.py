@@ -53,9 +53,9 @@ from launchers.recipe.sizes import (
     size_label,
 )
 from pvvae.config import read_overrides
-from pvvae.config.codec import find_config
 from pvvae.config.layers import Change
 from pvvae.config.overrides import dotted
+from pvvae.config.sources import find_config
 from pvvae.data.video.crops import ENLARGEMENT
 from pvvae.errors import ConfigError, said_of
 from pvvae.toy.shapes import BALLS

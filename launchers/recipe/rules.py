@@ -21,8 +21,6 @@ from launchers.recipe.optimizer import (
 )
 from launchers.recipe.sizes import Size, SizeFiles
 from pvvae import config as codec
-from pvvae.config.authors import ConfigFile, config_files
-from pvvae.config.codec import SHIPPED_CONFIGS, find_config, shipped_name
 from pvvae.config.layers import (
     Change,
     Layer,
@@ -32,6 +30,13 @@ from pvvae.config.layers import (
     users_values,
 )
 from pvvae.config.overrides import dotted, expanded
+from pvvae.config.sources import (
+    SHIPPED_CONFIGS,
+    ConfigFile,
+    config_files,
+    find_config,
+    shipped_name,
+)
 from pvvae.errors import ConfigError, prefixed, quoted
 from pvvae.run.folder import is_run
 from stages import program

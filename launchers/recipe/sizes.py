@@ -10,10 +10,9 @@ from typing import Any, Literal
 from arch.ranges import Count, Share
 from launchers.recipe.keys import Stage, keys_for
 from pvvae import config as codec
-from pvvae.config.authors import ConfigFile, config_files
-from pvvae.config.codec import SHIPPED_CONFIGS, find_config
 from pvvae.config.layers import ABSENT, Change, file_change, found_at
 from pvvae.config.overrides import dotted
+from pvvae.config.sources import SHIPPED_CONFIGS, ConfigFile, config_files, find_config
 from pvvae.errors import ConfigError, prefixed, quoted
 from stages import program
 

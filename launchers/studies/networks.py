@@ -13,9 +13,8 @@ from launchers.recipe import Stage
 from launchers.recipe.rules import NETWORKS
 from launchers.shipped_configs import config_named
 from pvvae import config as codec
-from pvvae.config.authors import config_files
-from pvvae.config.codec import SHIPPED_CONFIGS, find_config
 from pvvae.config.overrides import dotted
+from pvvae.config.sources import SHIPPED_CONFIGS, config_files, find_config
 from pvvae.errors import ConfigError, prefixed, quoted
 from pvvae.study.spec.entries import ClaimEntry, MeasureEntry, Sets, references
 from pvvae.study.spec.removal import is_users, without_measures, without_sweeps

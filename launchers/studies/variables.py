@@ -26,8 +26,8 @@ from launchers.studies.subsets import with_subsets, without_empty_subsets
 from pvvae import config as codec
 from pvvae.addresses import is_remote
 from pvvae.config import layers
-from pvvae.config.authors import config_files
 from pvvae.config.layers import Change, Settings, found_at, users_values
+from pvvae.config.sources import config_files
 from pvvae.data.shards.index import ShardIndex
 from pvvae.data.video.crops import ENLARGEMENT
 from pvvae.errors import ConfigError, prefixed, quoted

@@ -1,118 +1,25 @@
-"""YAML to frozen dataclasses and back.
+"""Plain data to frozen dataclasses and back.
 
-A file may say ``extends:`` (one or several files, merged left to right, relative to itself) and
-``plugins:`` (Python files that register networks). Mappings merge key by key; one that changes
-its ``name`` replaces the other whole, since the keys belong to the name; an optimizer keeps its
-rate and schedule. A block's default is merged in the same way. ``null`` means None.
-Where ``extends: configs/...`` names no file relative to the YAML, it is the shipped config.
+A block that is given in part is merged with its field's default. ``null`` means None.
 """
 
 import dataclasses
 import difflib
-import functools
-import itertools
 import traceback
 import typing
-from collections.abc import Iterator, Mapping
+from collections.abc import Mapping
 from pathlib import Path
 from typing import Annotated, Any, Union, get_args, get_origin
 
 from arch import ranges, registry
-from pvvae.config.deepspeed_file import DEEPSPEED_KEY, deepspeed_beside
-from pvvae.config.overrides import apply_values, merge
-from pvvae.config.reading import list_of_texts, read_config_file, read_text
+from pvvae.config.overrides import merge
 from pvvae.errors import ConfigError, one_line, quoted, said_of, shown
-from pvvae.packages import HOME
 
-# --- Shipped configs
-
-PACKAGED = HOME.resolve() / "launchers" / "configs"
-"""Where setup.py installs the configs, since ``site-packages/configs`` is another project's."""
-SHIPPED_CONFIGS = PACKAGED if PACKAGED.is_dir() else HOME.resolve() / "configs"
-SHIPPED_LIST = "shipped.txt"
-"""The file in that folder that lists our configs, since users save their own there too."""
-
-
-def find_config(name: str | Path, folder: Path = Path()) -> Path:
-    """The file ``name`` relative to ``folder`` or, failing that, the shipped ``configs/...``."""
-    path, other = folder / name, SHIPPED_CONFIGS.parent / name
-    return other if not path.exists() and name_in_configs(other) and other.is_file() else path
-
-
-def name_in_configs(path: Path) -> str | None:
-    """``configs/...`` for any file in the folder of the shipped configs, and otherwise None."""
-    whole = path.resolve()
-    return (
-        whole.relative_to(SHIPPED_CONFIGS.parent).as_posix()
-        if whole.is_relative_to(SHIPPED_CONFIGS)
-        else None
-    )
-
-
-def shipped_name(path: Path) -> str | None:
-    """``configs/...`` for a shipped config, wherever it is installed; None for any other file."""
-    name = name_in_configs(path)
-    return name if name in shipped_digests() else None
-
-
-def shipped_digests() -> Mapping[str, frozenset[str]]:
-    """The names of the shipped configs, each with the digests of its values."""
-    return _listed(SHIPPED_CONFIGS)
-
-
-@functools.cache
-def _listed(folder: Path) -> dict[str, frozenset[str]]:
-    """Without the list, every config in the folder is ours, and has no digests."""
-    if (folder / SHIPPED_LIST).is_file():
-        lines = [line.split() for line in read_text(folder / SHIPPED_LIST).splitlines() if line]
-    else:
-        lines = [[path.relative_to(folder).as_posix()] for path in folder.rglob("*.yaml")]
-    return {f"configs/{name}": frozenset(digests) for name, *digests in lines if name != "#"}
-
-
-# --- Reading, decoding and encoding
-
-
-MOST_FILES = 100
-"""The most files that one config may extend, directly or not. Ours: shipped ones extend three."""
+# --- Decoding and encoding
 
 
 class _OutOfRangeError(ConfigError):
     """A number outside its declared range."""
-
-
-def read_yaml(path: Path) -> dict[str, Any]:
-    """A YAML file with its ``extends`` resolved; ``plugins`` come back as absolute paths.
-
-    Raises:
-        ConfigError: for a missing file, broken YAML, a file that is not a mapping, or files that
-            extend one another in a circle.
-    """
-    data = _read(path, below=(), count=itertools.count(1))
-    if DEEPSPEED_KEY in data and "stage" in data:
-        return apply_values(data, {DEEPSPEED_KEY: data.pop(DEEPSPEED_KEY)})
-    return data
-
-
-def _read(path: Path, *, below: tuple[Path, ...], count: Iterator[int]) -> dict[str, Any]:
-    """Read one file. ``below`` are the files that extend it; ``count`` counts all files read."""
-    data = read_config_file(path)
-    whole = path.resolve()
-    if whole in below:
-        raise ConfigError(f"{path}: extends itself, through {below[-1].name}")
-    if next(count) > MOST_FILES:
-        raise ConfigError(f"{path}: more than {MOST_FILES} files extend one another")
-    bases = data.pop("extends", None) or []
-    bases = list_of_texts([bases] if isinstance(bases, str) else bases, f"{path}: extends")
-    plugins = list_of_texts(data.get("plugins") or [], f"{path}: plugins")
-    data["plugins"] = [str((path.parent / plugin).resolve()) for plugin in plugins]
-    data |= deepspeed_beside(data, path)
-    merged: dict[str, Any] = {}
-    for base in bases:
-        found = find_config(base, path.parent)
-        merged = merge(merged, _read(found, below=(*below, whole), count=count))
-    plugins = [*merged.get("plugins", []), *data["plugins"]]
-    return merge(merged, data) | {"plugins": list(dict.fromkeys(plugins))}
 
 
 def load_plugins(data: Mapping[str, Any]) -> None:

@@ -16,7 +16,6 @@ import os
 import sys
 from collections.abc import Iterator, Mapping
 from contextlib import suppress
-from pathlib import Path
 from typing import Any
 
 from pvvae.config.deepspeed_reading import ZERO as ZERO
@@ -206,14 +205,6 @@ def deepspeed_keys(source: object, *, has_discriminator: bool) -> dict[str, Any]
         _say_once(f"{where}: {', '.join(file.unused)}: is not used; set --processes or --hostfile")
     second = {f"discriminator_{k}": v for k, v in keys.items() if k.startswith("engine.")}
     return keys | second if has_discriminator else keys
-
-
-def deepspeed_beside(data: Mapping[str, Any], file: Path) -> dict[str, str]:
-    """The key with its full path, if the config ``file`` names a DeepSpeed config beside itself."""
-    name = data.get(DEEPSPEED_KEY)
-    if isinstance(name, str) and (file.parent / name).is_file():
-        return {DEEPSPEED_KEY: str((file.parent / name).resolve())}
-    return {}
 
 
 def check_passed(settings: Mapping[str, Any]) -> None:

@@ -17,10 +17,9 @@ from typing import Any, Literal, get_args
 
 import yaml
 
-from pvvae.config.authors import ConfigFile, config_files
-from pvvae.config.codec import read_yaml, shipped_name
 from pvvae.config.deepspeed_file import DEEPSPEED_KEY
 from pvvae.config.overrides import OPTIMIZERS, apply_values, dotted, expanded, write_override
+from pvvae.config.sources import ConfigFile, config_files, read_yaml, shipped_name
 from pvvae.errors import ConfigError, one_line
 
 Layer = Literal["default", "config", "size", "variable", "design", "key", "factor", "derived"]

@@ -1,7 +1,11 @@
-"""Merging configs, and ``key.path=value`` overrides."""
+"""Merging configs, and ``key.path=value`` overrides.
+
+Mappings merge key by key. One that changes its ``name`` replaces the other whole, since the keys
+belong to the name; an optimizer keeps its rate and schedule.
+"""
 
 import json
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 from typing import Any
 
@@ -9,6 +13,7 @@ from pvvae.config.deepspeed_file import DEEPSPEED_KEY, deepspeed_keys
 from pvvae.config.reading import parse_yaml
 from pvvae.errors import ConfigError, quoted
 
+type Keys = tuple[Any, ...]
 DEEPEST_KEY = 20
 """The most parts that a ``key.path`` may have. Ours: the deepest has five."""
 OPTIMIZERS = ("optimizer", "discriminator_optimizer")
@@ -69,15 +74,23 @@ def write_override(path: str, value: Any) -> str:
     return f"{path}={json.dumps(value, ensure_ascii=False)}"
 
 
-def dotted(nested: Mapping[str, Any], prefix: str = "") -> dict[str, Any]:
-    """Flatten nested mappings into one, whose keys are dotted paths such as ``key.path``."""
-    flat: dict[str, Any] = {}
-    for key, value in nested.items():
+def leaves(data: Mapping[Any, Any], above: Keys = ()) -> Iterator[tuple[Keys, Any]]:
+    """Every value with its path of keys, which may themselves contain dots."""
+    for key, value in data.items():
         if isinstance(value, Mapping) and value:
-            flat |= dotted(value, f"{prefix}{key}.")
+            yield from leaves(value, (*above, key))
         else:
-            flat[f"{prefix}{key}"] = value
-    return flat
+            yield (*above, key), value
+
+
+def nested(keys: Keys, value: Any) -> Any:
+    """The mapping that has only this value, at this path."""
+    return {keys[0]: nested(keys[1:], value)} if keys else value
+
+
+def dotted(data: Mapping[str, Any], prefix: str = "") -> dict[str, Any]:
+    """Flatten nested mappings into one, whose keys are dotted paths such as ``key.path``."""
+    return {prefix + ".".join(map(str, keys)): value for keys, value in leaves(data)}
 
 
 def expanded(values: Mapping[str, Any], data: Mapping[str, Any]) -> Mapping[str, Any]:
@@ -100,8 +113,5 @@ def apply_values(data: Mapping[str, Any], values: Mapping[str, Any]) -> dict[str
         ConfigError: for a path through something that is no mapping.
     """
     for path, value in expanded(values, data).items():
-        layer: Any = value
-        for part in reversed(path.split(".")):
-            layer = {part: layer}
-        data = merge(data, layer)
+        data = merge(data, nested(tuple(path.split(".")), value))
     return dict(data)

@@ -17,7 +17,7 @@ from arch.interface import Backbone, BackboneConfig, PeerConfig, find_vae, wan_f
 from arch.ranges import hints_of
 from pvvae import config as codec
 from pvvae import distributed
-from pvvae.config.codec import SHIPPED_CONFIGS, find_config
+from pvvae.config.sources import SHIPPED_CONFIGS, find_config
 from pvvae.data.clip_shape import ClipShape
 from pvvae.errors import ConfigError, said_of
 from pvvae.model import PredictiveVAE

@@ -7,10 +7,10 @@ from pathlib import Path
 from typing import Any
 
 from pvvae import formats
-from pvvae.config.codec import read_yaml
 from pvvae.config.layers import ABSENT, COMMAND_LINE, Change, completed, config_changes, found_at
 from pvvae.config.overrides import apply_values, dotted, expanded
 from pvvae.config.reading import read_object
+from pvvae.config.sources import read_yaml
 from pvvae.errors import ConfigError
 from pvvae.files import write_json
 

@@ -13,10 +13,17 @@ from typing import Any
 
 from pvvae import config as codec
 from pvvae.config import layers
-from pvvae.config.authors import config_files
-from pvvae.config.codec import find_config, name_in_configs, restricted, shipped_name, with_defaults
-from pvvae.config.deepspeed_file import DEEPSPEED_KEY, deepspeed_beside, deepspeed_keys
+from pvvae.config.codec import restricted, with_defaults
+from pvvae.config.deepspeed_file import DEEPSPEED_KEY, deepspeed_keys
+from pvvae.config.overrides import dotted
 from pvvae.config.reading import read_config_file
+from pvvae.config.sources import (
+    bases_of,
+    config_files,
+    name_in_configs,
+    own_keys,
+    shipped_name,
+)
 from pvvae.errors import ConfigError
 from pvvae.run.completeness import lost_file
 from pvvae.run.data_seen import DIGITS, LATENTS, data_named, data_seen, index_digest, value_at
@@ -86,10 +93,8 @@ def request_of(path: Path, sets: Mapping[str, Any], *, run: Path | None = None) 
                 stated.update(_stated(one.data) if is_edit else ())
             continue
         data = read_config_file(file)
-        bases = data.pop("extends", None) or []
-        bases = [bases] if isinstance(bases, str) else bases
-        files += [find_config(base, file.parent) for base in bases]
-        stated.update(_stated(data | deepspeed_beside(data, file)))
+        files += bases_of(file, data)
+        stated.update(_stated(own_keys(file, data)))
     return Request(shipped=tuple(shipped), stated=tuple(sorted(stated)))
 
 
@@ -104,15 +109,8 @@ def stated_before(
 
 
 def _stated(values: Mapping[str, Any]) -> list[str]:
-    return [*_paths(values), *deepspeed_keys(values.get(DEEPSPEED_KEY), has_discriminator=True)]
-
-
-def _paths(data: Mapping[str, Any], prefix: str = "") -> Iterator[str]:
-    for key, value in data.items():
-        if isinstance(value, Mapping) and value:
-            yield from _paths(value, f"{prefix}{key}.")
-        else:
-            yield f"{prefix}{key}".removesuffix(".like")  # which states a whole network
+    paths = (path.removesuffix(".like") for path in dotted(values))  # which states a whole network
+    return [*paths, *deepspeed_keys(values.get(DEEPSPEED_KEY), has_discriminator=True)]
 
 
 # --- What may change when a run resumes

@@ -14,8 +14,8 @@ from typing import Any
 
 from arch import registry
 from pvvae import config as codec
-from pvvae.config.codec import SHIPPED_CONFIGS, find_config, shipped_name
 from pvvae.config.reading import file_digest
+from pvvae.config.sources import SHIPPED_CONFIGS, find_config, shipped_name
 from pvvae.errors import ConfigError
 from pvvae.files import default_cache
 from pvvae.run.code import edits_among, imported_files

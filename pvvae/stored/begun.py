@@ -11,10 +11,10 @@ from contextvars import ContextVar
 from pathlib import Path
 from typing import Any
 
-from pvvae.config.authors import COMPARES_FILES
-from pvvae.config.codec import block_default, defaults_of, encode, name_in_configs
+from pvvae.config.codec import block_default, defaults_of, encode
 from pvvae.config.layers import Change
 from pvvae.config.overrides import merge, write_override
+from pvvae.config.sources import COMPARES_FILES, name_in_configs
 from pvvae.errors import ConfigError
 from pvvae.stored.steps import PROVENANCE, Release, release_of
 

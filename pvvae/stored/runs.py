@@ -10,9 +10,9 @@ from pathlib import Path
 from typing import Any
 
 from pvvae.config import apply_values
-from pvvae.config.codec import name_in_configs
 from pvvae.config.layers import ABSENT, found_at
 from pvvae.config.reading import read_config_file, read_object, read_yaml_text
+from pvvae.config.sources import name_in_configs
 from pvvae.errors import ConfigError
 from pvvae.files import write_json
 from pvvae.stored.steps import PROVENANCE, former_defaults

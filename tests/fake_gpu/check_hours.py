@@ -18,7 +18,7 @@ from torch.utils._pytree import tree_leaves, tree_map_only
 from launchers.recipe import Stage, apply_recipe
 from launchers.recipe.optimizer import with_cheaper_pixels
 from launchers.recipe.sizes import MOST_GPUS
-from pvvae.config.codec import SHIPPED_CONFIGS
+from pvvae.config.sources import SHIPPED_CONFIGS
 from pvvae.plan import FRACTION
 from pvvae.plan.counting import flops_in, operators_of
 from pvvae.plan.floors import OF_PEAK, Limits, Operator, kernel_seconds

@@ -14,7 +14,7 @@ from launchers.pipelines.pipeline import read_pipeline
 from launchers.planned_items import coming_latents
 from launchers.recipe.sizes import LADDER
 from launchers.slurm.nodes import gpus_per_node
-from pvvae.config.codec import SHIPPED_CONFIGS
+from pvvae.config.sources import SHIPPED_CONFIGS
 from pvvae.engine import EngineConfig
 from pvvae.engine.optimizers.muon import MuonConfig
 from pvvae.engine.sharding import Sharding

@@ -6,7 +6,7 @@ import sys
 
 import torch
 
-from pvvae.config.codec import SHIPPED_CONFIGS
+from pvvae.config.sources import SHIPPED_CONFIGS
 from pvvae.plan.stage import stage_of
 from stages import program
 from tests.fake_gpu.device import CUDA, move

@@ -8,7 +8,7 @@ import pytest
 
 from launchers import cli
 from launchers.shipped_configs import config_named, short_name
-from pvvae.config.codec import SHIPPED_CONFIGS
+from pvvae.config.sources import SHIPPED_CONFIGS
 from tools import shipped
 
 OWN = "configs/own/8gb.yaml"

@@ -15,7 +15,7 @@ from launchers.shipped_configs import config_named
 from launchers.studies.request import read
 from launchers.studies.resolver import CellSets, as_in_study
 from pvvae import config as codec
-from pvvae.config.codec import SHIPPED_CONFIGS, shipped_name
+from pvvae.config.sources import SHIPPED_CONFIGS, shipped_name
 from pvvae.errors import ConfigError
 from pvvae.run.fingerprints import digest_of
 from pvvae.stored.steps import former_defaults

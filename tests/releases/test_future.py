@@ -6,7 +6,7 @@ import pytest
 import yaml
 
 from pvvae import __version__
-from pvvae.config import codec, read_yaml
+from pvvae.config import read_yaml, sources
 from pvvae.errors import ConfigError
 from pvvae.run.declarations import read_provenance
 from pvvae.run.resume import recording
@@ -21,7 +21,7 @@ MINE, BASE = Path("mine.yaml"), Path("package/configs/base.yaml")
 def begun(tmp_path, monkeypatch):
     base = read_yaml(HERE / "project/vit.yaml")
     monkeypatch.chdir(tmp_path)
-    monkeypatch.setattr(codec, "SHIPPED_CONFIGS", BASE.parent.resolve())
+    monkeypatch.setattr(sources, "SHIPPED_CONFIGS", BASE.parent.resolve())
     BASE.parent.mkdir(parents=True)
     BASE.write_text(yaml.safe_dump(base))
     MINE.write_text("extends: configs/base.yaml\nseed: 3\n")

@@ -7,8 +7,8 @@ import pytest
 
 from launchers import cli
 from launchers.pipelines.pipeline import read_pipeline, run_pipeline
-from pvvae.config.codec import SHIPPED_CONFIGS
 from pvvae.config.reading import read_object
+from pvvae.config.sources import SHIPPED_CONFIGS
 from pvvae.diffusers import PVPipeline
 from pvvae.metrics.score_catalog import BALL_SCORES
 from pvvae.run.folder import read_metrics

@@ -8,7 +8,7 @@ import pytest
 
 from launchers import cli
 from launchers.pipelines.pipeline import read_pipeline
-from pvvae.config.codec import SHIPPED_CONFIGS
+from pvvae.config.sources import SHIPPED_CONFIGS
 from pvvae.data.video.video import write_video
 from tests.stages.flat_project import clips, train
 

@@ -14,7 +14,7 @@ import torch
 
 from launchers.jobs.command import StageCommand
 from launchers.pipelines.pipeline import read_pipeline, run_pipeline
-from pvvae.config.codec import SHIPPED_CONFIGS
+from pvvae.config.sources import SHIPPED_CONFIGS
 from pvvae.data.latents.metadata import encoder_digest
 from pvvae.denoiser.latte_latents import latte_scale
 from pvvae.pretrained.runs import load_vae

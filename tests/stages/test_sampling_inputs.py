@@ -11,7 +11,7 @@ import yaml
 
 from launchers import cli
 from launchers.commands.using import sample as command
-from pvvae.config.codec import SHIPPED_CONFIGS
+from pvvae.config.sources import SHIPPED_CONFIGS
 from pvvae.data.video.video import write_video
 from pvvae.denoiser import trainer
 from pvvae.denoiser.beginnings import FileBeginnings

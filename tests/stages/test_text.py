@@ -17,7 +17,7 @@ from safetensors.torch import load_file, save_file
 from launchers import cli
 from launchers.studies.request import read
 from pvvae.config import read_overrides
-from pvvae.config.codec import SHIPPED_CONFIGS
+from pvvae.config.sources import SHIPPED_CONFIGS
 from pvvae.data.latents.captions import CAPTIONS_FILE, latent_captions
 from pvvae.data.latents.shards import LatentDataset
 from pvvae.denoiser.generator import open_generator

@@ -6,14 +6,14 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
-from pvvae.config import codec
+from pvvae.config import sources
 
 PACKAGES = ("pvvae.", "stages.", "launchers.", "tests.")
 
 
 @contextmanager
 def configs_copied_to(folder: Path) -> Iterator[Path]:
-    shipped, copy = codec.SHIPPED_CONFIGS, folder.resolve() / "configs"
+    shipped, copy = sources.SHIPPED_CONFIGS, folder.resolve() / "configs"
     shutil.copytree(shipped, copy)
     _move(shipped, copy)
     try:

@@ -5,7 +5,7 @@ import functools
 from launchers.commands.training.configs import runnable_configs
 from launchers.studies.request import read
 from pvvae import config as codec
-from pvvae.config.codec import SHIPPED_CONFIGS
+from pvvae.config.sources import SHIPPED_CONFIGS
 from pvvae.denoiser.config import DenoiserTrainingConfig
 from pvvae.vae.config import VAETrainingConfig
 from stages import program

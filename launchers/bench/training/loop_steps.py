@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Any
 from arch.ranges import Count, Number
 from launchers.arguments import number
 from pvvae.accelerator import keep_freed_memory, on_cpu, settle_accelerator
-from pvvae.config.codec import SHIPPED_CONFIGS
+from pvvae.config.sources import SHIPPED_CONFIGS
 
 if TYPE_CHECKING:
     from launchers.bench.training.bare_steps import Alternating

@@ -10,7 +10,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from launchers.arguments import add_blocks
-from pvvae.config.codec import SHIPPED_CONFIGS
+from pvvae.config.sources import SHIPPED_CONFIGS
 from pvvae.evaluate.timing import rounds
 
 if TYPE_CHECKING:

@@ -51,7 +51,7 @@ def declare(parser: argparse.ArgumentParser) -> None:
 def run(arguments: argparse.Namespace) -> dict[str, Any]:
     """Time both programs in turn."""
     from launchers.bench.training.toy_data import make_shards
-    from pvvae.config.codec import SHIPPED_CONFIGS
+    from pvvae.config.sources import SHIPPED_CONFIGS
 
     with tempfile.TemporaryDirectory(prefix="pvvae-bench-") as folder:
         train = [

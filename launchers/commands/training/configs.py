@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING
 from launchers.arguments import add_command
 from launchers.closing import BOLD, fitted
 from launchers.shipped_configs import short_name
-from pvvae.config.codec import SHIPPED_CONFIGS
+from pvvae.config.sources import SHIPPED_CONFIGS
 from pvvae.errors import ConfigError
 from pvvae.run.declarations import stage_order
 

@@ -13,7 +13,7 @@ import numpy as np
 import yaml
 
 from pvvae import config as codec
-from pvvae.config.codec import SHIPPED_CONFIGS, find_config
+from pvvae.config.sources import SHIPPED_CONFIGS, find_config
 from pvvae.files import write_text
 from pvvae.report.tables.formats import csv_table
 from pvvae.report.tables.grid import ABSENT, Grid, GridCell, line_of

@@ -11,9 +11,9 @@ from pathlib import Path
 from typing import Any
 
 from pvvae import config as codec
-from pvvae.config.authors import ConfigFile, Keys, config_files, leaves, nested
-from pvvae.config.codec import find_config
 from pvvae.config.layers import ABSENT, COMMAND_LINE, Change, file_change, found_at
+from pvvae.config.overrides import Keys, leaves, nested
+from pvvae.config.sources import ConfigFile, config_files, find_config
 from pvvae.errors import ConfigError
 
 SECTIONS = ("with_variables", "with_size", "with_footage", "with_balls", "optional", "added")

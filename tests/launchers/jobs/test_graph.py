@@ -12,7 +12,7 @@ from launchers.pipelines.pipeline import read_pipeline
 from launchers.pipelines.states import with_states
 from launchers.slurm import batches as batches_module
 from pvvae.config import read_yaml
-from pvvae.config.codec import SHIPPED_CONFIGS
+from pvvae.config.sources import SHIPPED_CONFIGS
 from pvvae.files import write_json, write_text
 from pvvae.run.inputs import keep_inputs
 from pvvae.run.interface import DECLARED

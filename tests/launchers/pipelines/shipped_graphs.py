@@ -17,7 +17,7 @@ from launchers.pipelines.pipeline import read_pipeline
 from launchers.slurm import resources
 from launchers.studies.request import read
 from pvvae.config import read_yaml
-from pvvae.config.codec import SHIPPED_CONFIGS
+from pvvae.config.sources import SHIPPED_CONFIGS
 from pvvae.files import write_json, write_text
 from pvvae.run import inputs
 from pvvae.run.data_seen import data_named

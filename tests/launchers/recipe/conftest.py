@@ -5,7 +5,7 @@ import pytest
 
 from launchers.jobs.command import StageCommand
 from launchers.pipelines.pipeline import read_pipeline
-from pvvae.config.codec import SHIPPED_CONFIGS
+from pvvae.config.sources import SHIPPED_CONFIGS
 from pvvae.data.video.video import write_video
 from stages import program
 from tests.support.own_configs import configs_copied_to

@@ -6,9 +6,9 @@ import yaml
 
 from launchers.studies.request import read
 from pvvae.config import merge, read_yaml
-from pvvae.config.authors import nested
-from pvvae.config.codec import SHIPPED_CONFIGS
+from pvvae.config.overrides import nested
 from pvvae.config.reading import read_config_file
+from pvvae.config.sources import SHIPPED_CONFIGS
 from pvvae.files import write_json, write_text
 from stages import program
 

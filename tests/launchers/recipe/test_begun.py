@@ -6,8 +6,8 @@ import pytest
 
 from launchers.pipelines.pipeline import read_pipeline
 from launchers.studies.request import read
-from pvvae.config.codec import find_config
 from pvvae.config.reading import read_config_file
+from pvvae.config.sources import find_config
 from pvvae.errors import ConfigError
 from pvvae.files import write_json, write_text
 from stages import program

@@ -8,7 +8,7 @@ import yaml
 
 from launchers.recipe.passes import data_use, memorising_warning
 from launchers.studies.request import read
-from pvvae.config.codec import SHIPPED_CONFIGS
+from pvvae.config.sources import SHIPPED_CONFIGS
 from pvvae.errors import ConfigError
 from pvvae.evaluate.clip_set import evaluation_clips
 from pvvae.plan.loader import StoredClips

@@ -11,8 +11,8 @@ from PIL import Image
 from launchers import cli
 from launchers.pipelines.pipeline import _stages, model_commands, read_pipeline
 from launchers.recipe.ends import network_of
-from pvvae.config.codec import SHIPPED_CONFIGS
 from pvvae.config.layers import ORIGINS
+from pvvae.config.sources import SHIPPED_CONFIGS
 from pvvae.errors import ConfigError
 from pvvae.files import write_json, write_text
 from pvvae.run.folder import read_config

@@ -2,7 +2,7 @@ import pytest
 
 from launchers.pipelines.pipeline import read_pipeline
 from pvvae import config as codec
-from pvvae.config.codec import SHIPPED_CONFIGS
+from pvvae.config.sources import SHIPPED_CONFIGS
 from pvvae.errors import ConfigError
 from tests.launchers.recipe.conftest import configs_of, paper
 

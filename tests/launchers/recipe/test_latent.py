@@ -7,7 +7,7 @@ import torch
 import yaml
 
 from launchers.studies.request import read
-from pvvae.config.codec import SHIPPED_CONFIGS
+from pvvae.config.sources import SHIPPED_CONFIGS
 from pvvae.errors import ConfigError
 from tests.launchers.recipe.conftest import configs_of, paper, write_videos
 

@@ -13,9 +13,9 @@ import yaml
 from launchers import cli
 from launchers.pipelines.pipeline import read_pipeline
 from pvvae.config import apply_values, differences, read_yaml
-from pvvae.config.codec import SHIPPED_CONFIGS
 from pvvae.config.layers import found_at
 from pvvae.config.overrides import write_override
+from pvvae.config.sources import SHIPPED_CONFIGS
 from pvvae.errors import ConfigError
 from pvvae.files import write_json, write_text
 from stages import program

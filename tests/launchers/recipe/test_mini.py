@@ -11,7 +11,7 @@ import torch
 from launchers import cli
 from launchers.jobs.command import StageCommand
 from launchers.studies.request import read
-from pvvae.config.codec import SHIPPED_CONFIGS
+from pvvae.config.sources import SHIPPED_CONFIGS
 from pvvae.data.video.pixels import to_pixels, to_uint8
 from pvvae.pretrained.runs import load_vae
 from tests.launchers.recipe.conftest import configs_of, paper, write_videos

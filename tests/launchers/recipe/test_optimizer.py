@@ -7,7 +7,7 @@ import pytest
 from launchers.recipe.sizes import LADDER
 from launchers.studies.variables import read_with_variables
 from pvvae import config as codec
-from pvvae.config.codec import SHIPPED_CONFIGS
+from pvvae.config.sources import SHIPPED_CONFIGS
 from pvvae.errors import ConfigError
 from stages import program
 from tests.launchers.recipe.conftest import configs_of, paper

@@ -3,7 +3,7 @@ import pytest
 from launchers.slurm import batches
 from launchers.studies.request import read
 from pvvae import config as codec
-from pvvae.config.codec import SHIPPED_CONFIGS
+from pvvae.config.sources import SHIPPED_CONFIGS
 from pvvae.errors import ConfigError
 from tests.launchers.recipe.conftest import configs_of, paper
 

@@ -9,7 +9,7 @@ from PIL import Image
 
 from launchers.pipelines.pipeline import read_pipeline
 from launchers.studies.request import read
-from pvvae.config.codec import SHIPPED_CONFIGS
+from pvvae.config.sources import SHIPPED_CONFIGS
 from pvvae.data.held_out import held_out_clips
 from pvvae.data.prepare import easy_clips
 from pvvae.data.prepare.easy_clips import PickedClips

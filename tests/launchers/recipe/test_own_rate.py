@@ -6,7 +6,7 @@ import pytest
 
 from launchers.jobs.command import StageCommand
 from launchers.pipelines.pipeline import read_pipeline
-from pvvae.config.codec import SHIPPED_CONFIGS
+from pvvae.config.sources import SHIPPED_CONFIGS
 from pvvae.errors import ConfigError
 from pvvae.files import write_json
 from stages import program

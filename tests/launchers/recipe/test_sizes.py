@@ -4,7 +4,7 @@ import pytest
 
 from launchers.recipe.sizes import LADDER
 from pvvae import config as codec
-from pvvae.config.codec import SHIPPED_CONFIGS
+from pvvae.config.sources import SHIPPED_CONFIGS
 from pvvae.errors import ConfigError
 from pvvae.plan.compute import total_flops
 from tests.launchers.recipe.conftest import configs_of, paper

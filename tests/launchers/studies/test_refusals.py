@@ -6,7 +6,7 @@ import pytest
 import yaml
 
 from launchers import cli
-from pvvae.config.codec import SHIPPED_CONFIGS
+from pvvae.config.sources import SHIPPED_CONFIGS
 from pvvae.errors import ConfigError
 from pvvae.study.scaling import power_law_analysis
 

@@ -10,7 +10,7 @@ import pytest
 
 from launchers.studies.request import read
 from pvvae import config as codec
-from pvvae.config.codec import SHIPPED_CONFIGS
+from pvvae.config.sources import SHIPPED_CONFIGS
 from pvvae.denoiser.rectified_flow import shift_of
 from pvvae.metrics.score_catalog import score_entry
 from pvvae.study.spec.expansion import Trial

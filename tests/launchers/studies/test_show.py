@@ -6,7 +6,7 @@ import pytest
 
 from launchers.studies.show import estimate, size_of
 from pvvae.config import read_yaml
-from pvvae.config.codec import SHIPPED_CONFIGS
+from pvvae.config.sources import SHIPPED_CONFIGS
 from pvvae.study.runs.journal import Attempt
 
 

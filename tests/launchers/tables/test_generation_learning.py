@@ -10,7 +10,7 @@ import yaml
 from launchers import cli
 from launchers.tables.make import read_table
 from pvvae import config as codec
-from pvvae.config.codec import SHIPPED_CONFIGS
+from pvvae.config.sources import SHIPPED_CONFIGS
 from pvvae.errors import ConfigError
 from tests.launchers.tables.conftest import GENERATION, leave_shards
 from tests.launchers.tables.planned import all_words, short

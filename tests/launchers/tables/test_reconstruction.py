@@ -7,7 +7,7 @@ import pytest
 from launchers import cli
 from launchers.tables.make import read_table
 from launchers.tables.plan import SubjectEntry
-from pvvae.config.codec import SHIPPED_CONFIGS
+from pvvae.config.sources import SHIPPED_CONFIGS
 from pvvae.errors import ConfigError
 from tests.launchers.tables.conftest import RECONSTRUCTION
 from tests.launchers.tables.planned import all_words, short

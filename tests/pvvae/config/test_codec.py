@@ -138,7 +138,7 @@ def test_a_resolved_config_loads_back_equal() -> None:
 def test_a_resolved_shipped_config_loads_back_equal_from_its_yaml(tmp_path: Path) -> None:
     import yaml
 
-    from pvvae.config.codec import SHIPPED_CONFIGS
+    from pvvae.config.sources import SHIPPED_CONFIGS
     from stages import program
 
     _, config = program.load(SHIPPED_CONFIGS / "tiny/cnn/predictive.yaml", ["optimizer.lr=5e-5"])

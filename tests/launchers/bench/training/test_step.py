@@ -7,7 +7,7 @@ from launchers.arguments import Parser
 from launchers.bench.training import step, step_worker
 from launchers.bench.training.plain_loop import PlainLoop
 from launchers.bench.training.toy_data import make_shards
-from pvvae.config.codec import SHIPPED_CONFIGS
+from pvvae.config.sources import SHIPPED_CONFIGS
 from pvvae.errors import ConfigError
 from pvvae.packages import HOME
 from stages import program
