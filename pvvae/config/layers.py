@@ -1,8 +1,8 @@
 """The layers that a stage's settings come from, which of them wins, and each value's origin.
 
-Whoever has values for a stage describes them as a :class:`Change`, and :func:`merged` decides
-between them. A later layer wins over an earlier one, with one exception: a value of ours never
-replaces one that the user gave.
+Whoever has values for a stage, or for a study's own keys, describes them as a :class:`Change`, and
+:func:`merged` decides between them. A later layer wins over an earlier one, with one exception: a
+value of ours never replaces one that the user gave.
 """
 
 import itertools
@@ -39,20 +39,20 @@ ABSENT: Any = object()
 
 @dataclass(frozen=True)
 class Change:
-    """Values by ``key.path`` that one place gives a stage."""
+    """Values that one place gives, by ``key.path`` or by a tuple of keys."""
 
     layer: Layer
     source: str
     """The file, the variable or the reason."""
-    sets: Mapping[str, Any]
+    sets: Mapping[Any, Any]
     author: Author = "us"
     on_conflict: Conflict = "yield"
     after: Layer | None = None
     """Another layer with which it is applied, because it builds on that layer's values."""
     applies: bool = True
     """False if the stage has these values already, so that this only says who gave them."""
-    overrules: Mapping[str, Any] = field(default_factory=dict)
-    """The values that we had chosen, by ``key.path``, and that give way to this change."""
+    overrules: Mapping[Any, Any] = field(default_factory=dict)
+    """The values that we had chosen, by their paths, and that give way to this change."""
 
     @property
     def origin(self) -> str:
@@ -60,16 +60,20 @@ class Change:
         return one_line(f"{self.layer}: {self.source}" if self.source else self.layer)
 
 
+def _keys(path: str | Sequence[Any]) -> Sequence[Any]:
+    return path.split(".") if isinstance(path, str) else path
+
+
 def found_at(data: Any, path: str | Sequence[Any]) -> Any:
     """The value at a dotted path or a sequence of keys; ``ABSENT`` if there is none."""
-    for key in path.split(".") if isinstance(path, str) else path:
+    for key in _keys(path):
         data = data.get(key, ABSENT) if isinstance(data, Mapping) else ABSENT
     return data
 
 
-def overlap(one: str, other: str) -> bool:
-    """Whether two dotted paths are equal, or one lies inside the other."""
-    return f"{one}.".startswith(f"{other}.") or f"{other}.".startswith(f"{one}.")
+def overlap(one: str | Sequence[Any], other: str | Sequence[Any]) -> bool:
+    """Whether two paths are equal, or one lies inside the other."""
+    return all(a == b for a, b in zip(_keys(one), _keys(other), strict=False))
 
 
 def users_values(changes: Iterable[Change], plain: Mapping[str, Any]) -> dict[str, Change]:
@@ -132,6 +136,24 @@ class Settings:
         kept = {key: value for key, value in self.sets.items() if key not in sets}
         return Settings(self.base, kept | sets, (*self.changes, change))
 
+    def lost_in(self, after: Settings) -> dict[Any, Change]:
+        """The paths at which ``after`` has replaced a user's value, each with who gave it."""
+        if not any(change.author == "user" for change in self.changes):
+            return {}
+        return {
+            path: change
+            for path, change in users_values(self.changes, self.plain).items()
+            if found_at(after.plain, path) != (value := found_at(self.plain, path))
+            and not (value is None and path in LEFT_TO_US)
+        }
+
+    def putting_back(self, path: Any, before: Settings, given: Change) -> Change:
+        """The change that restores a lost value, or its section if that has been turned off."""
+        sections = itertools.accumulate(path.split(".")[:-1], lambda above, key: f"{above}.{key}")
+        key = next((one for one in sections if found_at(self.plain, one) is None), path)
+        theirs, ours = (found_at(one.plain, key) for one in (before, self))
+        return replace(given, sets={key: theirs}, overrules={} if ours is ABSENT else {key: ours})
+
 
 def _in_parts(path: str, value: Any, earlier: Any = None) -> dict[str, Any]:
     """A block's values by their paths. One that replaces another by its ``name`` stays whole."""
@@ -143,30 +165,29 @@ def _in_parts(path: str, value: Any, earlier: Any = None) -> dict[str, Any]:
     return {key: one for part in parts for key, one in part.items()}
 
 
-def merged(base: Mapping[str, Any], changes: Iterable[Change], *, name: str = "") -> Settings:
-    """Apply changes to the config ``base`` of the stage ``name``, in the order of their layers.
+def merged(
+    base: Mapping[str, Any] | Settings, changes: Iterable[Change], *, name: str = ""
+) -> Settings:
+    """Apply changes to ``base``, the config of the stage ``name``, in the order of their layers.
 
     Raises:
         ConfigError: if a change that cannot yield would replace a value of the user's.
     """
-    now = Settings(base)
+    now = base if isinstance(base, Settings) else Settings(base)
     for change in sorted(changes, key=lambda one: get_args(Layer).index(one.after or one.layer)):
         before, now = now, now.then(change)
-        for path, given in _lost(before, now).items() if change.author == "us" else ():
+        for path, given in before.lost_in(now).items() if change.author == "us" else ():
             if change.on_conflict == "refuse":
                 word = write_override(path, found_at(before.plain, path))
                 raise ConfigError(
-                    f"{given.source}: {name or base.get('stage')} cannot have {word}, since "
+                    f"{given.source}: {name or now.base.get('stage')} cannot have {word}, since "
                     f"{change.source}; change it, or leave it out"
                 )
             again = replace(given, after=change.after or change.layer, applies=True)
             if change.on_conflict == "skip":
                 now = before.then(replace(again, sets={}, overrules=change.sets))
             else:
-                key = _outermost_lost(path, now.plain)
-                theirs, ours = (found_at(one.plain, key) for one in (before, now))
-                overrules = {} if ours is ABSENT else {key: ours}
-                now = now.then(replace(again, sets={key: theirs}, overrules=overrules))
+                now = now.then(now.putting_back(path, before, again))
     return now
 
 
@@ -186,24 +207,6 @@ def overrulings(changes: Iterable[Change]) -> list[Change]:
             found[number] = replace(one, overrules=ours)
         found += [change] if change.overrules else []
     return found
-
-
-def _lost(before: Settings, after: Settings) -> dict[str, Change]:
-    """The paths at which a value of the user's has been replaced, and the places that gave them."""
-    if not any(change.author == "user" for change in before.changes):
-        return {}
-    return {
-        path: change
-        for path, change in users_values(before.changes, before.plain).items()
-        if found_at(after.plain, path) != (value := found_at(before.plain, path))
-        and not (value is None and path in LEFT_TO_US)
-    }
-
-
-def _outermost_lost(path: str, after: Mapping[str, Any]) -> str:
-    """The path, or the section around it if that has been turned off as a whole."""
-    sections = itertools.accumulate(path.split(".")[:-1], lambda above, key: f"{above}.{key}")
-    return next((one for one in sections if found_at(after, one) is None), path)
 
 
 # --- Origins

@@ -1,17 +1,20 @@
-"""Merging a study's files, their conditional sections and the command line into one mapping.
+"""Collecting what a study's files, their conditional sections and the command line change.
 
-A shipped section, such as ``with_size``, never replaces a value that the user gave. A stage's
-``set``, its ``sizes`` and its rows stay apart here, since they are layers of that stage.
+These are merged as a stage's changes are, so a shipped section such as ``with_size`` never replaces
+a value that the user gave. A stage's ``set``, its ``sizes`` and its rows stay apart here, since
+they are layers of that stage.
 """
 
 import functools
+import itertools
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any
 
 from pvvae import config as codec
-from pvvae.config.layers import ABSENT, COMMAND_LINE, Change, file_change, found_at
+from pvvae.config import layers
+from pvvae.config.layers import ABSENT, COMMAND_LINE, Change, Settings, file_change, found_at
 from pvvae.config.overrides import Keys, leaves, nested
 from pvvae.config.sources import ConfigFile, config_files, find_config
 from pvvae.errors import ConfigError
@@ -51,6 +54,42 @@ class Conditions:
     def has_size(self, label: object) -> bool:
         """Whether an entry of ``sizes``, such as ``cnn_tiny``, is one for this size."""
         return f"_{self.size}_" in f"_{label}_"
+
+
+class _StudyKeys(Settings):
+    """A study's keys, by tuples, since the name of a row or the key of a stage may have dots."""
+
+    def then(self, change: Change) -> Settings:
+        """These keys with one more change. A null on the command line stays, to be checked."""
+        data = dict(self.base)
+        if change.layer == "key":
+            data = codec.apply_values(data, change.sets)
+        elif change.applies:
+            parts = itertools.starmap(nested, change.sets.items())
+            data = codec.merge(data, functools.reduce(codec.merge, parts, dict[str, Any]()))
+            data = {key: _without_nulls(part, REMOVABLE.get(key, 0)) for key, part in data.items()}
+        return _StudyKeys(data, changes=(*self.changes, change))
+
+    def lost_in(self, after: Settings) -> dict[Any, Change]:
+        """The user's values that ``after`` has replaced, including entries that it brings back."""
+        return {
+            keys: change
+            for change in self.changes
+            for keys, value in (change.sets.items() if change.author == "user" else ())
+            if _holds(self.base, keys, value) and not _holds(after.base, keys, value)
+        }
+
+    def putting_back(self, path: Any, before: Settings, given: Change) -> Change:
+        """The change that restores only this value, and records what our runs would have had."""
+        theirs, ours = given.sets[path], found_at(self.base, path)
+        is_removal = theirs is None and isinstance(ours, Mapping)
+        overrules = {path: ours} if path[0] in SHAPING_RUNS and not is_removal else {}
+        return replace(given, sets={path: theirs}, overrules=overrules)
+
+
+def _holds(data: Mapping[str, Any], keys: Keys, value: Any) -> bool:
+    now = found_at(data, keys)
+    return value is None if now is ABSENT else value in (now, {})
 
 
 @dataclass(frozen=True)
@@ -99,23 +138,33 @@ def merge_study(path: Path, overrides: Sequence[str], conditions: Conditions) ->
         whole = _merge_all(files)
         whole["plugins"] = list(dict.fromkeys(str(one.resolve()) for one in plugins))
     whole = codec.merge(whole, {key: typed[key] for key in SECTIONS if key in typed})
-    data, applied = _with_sections(path, _merged(whole, replaced), typed, conditions, choice)
+    sections = _sections(path, codec.merge(whole, replaced or {}), typed, conditions, choice)
 
     def view(own: dict[str, Any]) -> dict[str, Any]:
-        for keys in applied:
+        for keys in sections:
             if isinstance(section := found_at(own, keys), Mapping):
                 own = codec.merge(own, section)
         return {key: value for key, value in own.items() if key not in (*SECTIONS, "plugins")}
 
+    mine = {
+        keys: value
+        for keys, value in leaves(codec.merge(view(_users_keys(files)), view(typed)))
+        if found_at(typed, keys) is ABSENT
+        and (keys[0] != "sizes" or len(keys) == 1 or conditions.has_size(keys[1]))
+    }
+    ours = [replaced, *sections.values()]
+    changes = [
+        Change("config", str(path), mine, "user", applies=False),
+        *(Change("design", str(path), dict(leaves(one))) for one in ours if one is not None),
+        Change("key", COMMAND_LINE, codec.read_overrides(overrides), "user"),
+    ]
+    merged = layers.merged(_StudyKeys(whole), changes)
+    data = merged.plain | {"laws": _without_nulls(merged.plain.get("laws"), 1)}
+    _check_stages(path, data.get("stages"))
     parts = [file_change("design", file, view(file.data)) for file in files]
     parts.append(Change("key", COMMAND_LINE, codec.merge(view(typed), typed), "user"))
-    overruled: dict[Keys, Any] = {}
-    if applied or replaced:
-        stated = codec.merge(view(_users_keys(files)), view(typed))
-        data, overruled = _with_users_keys(data, stated, conditions, typed=typed)
-    data = codec.apply_overrides(data, overrides)
-    _check_stages(path, data.get("stages"))
-    data["laws"] = _without_nulls(data.get("laws"), 1)
+    yielded = layers.overrulings(merged.changes)
+    overruled = {keys: value for one in yielded for keys, value in one.overrules.items()}
     return MergedStudy(data, parts, overruled, has_footage)
 
 
@@ -157,52 +206,32 @@ def _difference(old: Mapping[str, Any], new: Mapping[str, Any], within: Mapping[
     return changed
 
 
-def _with_sections(
+def _sections(
     path: Path, data: dict[str, Any], typed: Mapping[str, Any], conditions: Conditions, choice: Keys
-) -> tuple[dict[str, Any], list[Keys]]:
-    """Merge the sections that apply, and list their paths."""
-    applied: list[Keys] = []
+) -> dict[Keys, Mapping[str, Any]]:
+    """The sections that apply, in their order. One may change or turn on those that follow it."""
+    found: dict[Keys, Mapping[str, Any]] = {}
 
-    def apply(*keys: Any) -> None:
-        nonlocal data
-        if isinstance(section := found_at(codec.merge(data, typed), keys), Mapping):
-            data = _merged(data, section)
-            applied.append(keys)
+    def now(*keys: Any) -> Any:
+        return found_at(functools.reduce(codec.merge, [*found.values(), typed], data), keys)
+
+    def add(*keys: Any) -> None:
+        if isinstance(section := now(*keys), Mapping):
+            found[keys] = section
 
     if conditions.adapted:
-        apply("with_variables")
-    apply(*choice)
-    wanted = typed.get("include", data.get("include")) or []
-    for name in map(str, wanted if isinstance(wanted, list) else [wanted]):
-        parts = codec.decode(dict[str, Any], data.get("optional") or {}, f"{path}: optional")
-        if name not in parts:
-            remedy = f"choose from {', '.join(parts)}" if parts else "leave it out"
+        add("with_variables")
+    add(*choice)
+    wanted, parts = (
+        None if (one := now(key)) is ABSENT else one for key in ("include", "optional")
+    )
+    for name in map(str, wanted if isinstance(wanted, list) else [wanted] if wanted else []):
+        if name not in (names := codec.decode(dict[str, Any], parts or {}, f"{path}: optional")):
+            remedy = f"choose from {', '.join(names)}" if names else "leave it out"
             raise ConfigError(f"{path}: include: there is no optional part {name!r}; {remedy}")
-        apply("optional", name)
-    apply("added")
-    return data, applied
-
-
-def _with_users_keys(
-    data: dict[str, Any],
-    mine: Mapping[str, Any],
-    conditions: Conditions,
-    *,
-    typed: Mapping[str, Any],
-) -> tuple[dict[str, Any], dict[Keys, Any]]:
-    """Put back what the user's files say. Also returns what our sections had given the runs."""
-    overruled: dict[Keys, Any] = {}
-    for keys, value in leaves(mine):
-        now = found_at(data, keys)
-        holds = now == value or (value is None and now is ABSENT)
-        holds = holds or (value == {} and now is not ABSENT)
-        is_idle = keys[0] == "sizes" and len(keys) > 1 and not conditions.has_size(keys[1])
-        if holds or is_idle or found_at(typed, keys) is not ABSENT:
-            continue
-        is_removal = value is None and isinstance(now, Mapping)
-        overruled |= {keys: now} if keys[0] in SHAPING_RUNS and not is_removal else {}
-        data = _merged(data, nested(keys, value))
-    return data, overruled
+        add("optional", name)
+    add("added")
+    return found
 
 
 def _check_stages(path: Path, stages: Any) -> None:
@@ -222,13 +251,6 @@ def _merge_all(files: Sequence[ConfigFile]) -> dict[str, Any]:
 
 def _users_keys(files: Sequence[ConfigFile]) -> dict[str, Any]:
     return _merge_all([file for file in files if file.author == "user"])
-
-
-def _merged(data: dict[str, Any], changes: Any) -> dict[str, Any]:
-    if not isinstance(changes, Mapping):
-        return data
-    merged = codec.merge(data, changes)
-    return {key: _without_nulls(value, REMOVABLE.get(key, 0)) for key, value in merged.items()}
 
 
 def _without_nulls(value: Any, depth: int) -> Any:
