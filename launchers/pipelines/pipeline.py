@@ -39,9 +39,9 @@ from launchers.pipelines.annotations import skipping_unreadable, take_skip_unrea
 from launchers.pipelines.states import clear_outdated, lacking, with_states
 from launchers.recipe import Recipe, Stage, apply_recipe, ends, recipe_name, with_keys
 from launchers.recipe.keys import ALL_KEYS, Rule, resolve
-from launchers.recipe.overfit import JUDGE, for_optimizer, overfit_recipe
-from launchers.recipe.recipe import RecipeRequest, is_variable
-from launchers.recipe.sizes import MOST_GPUS, Size, read_size
+from launchers.recipe.overfit import JUDGE, overfit_recipe
+from launchers.recipe.sizes import MOST_GPUS, Size
+from launchers.recipe.variables import is_variable, read_variables, split_words
 from launchers.slurm.queue import last_line
 from pvvae import config as codec
 from pvvae.config.layers import Change, file_change, overrulings, typed_changes
@@ -123,31 +123,30 @@ def adapt(
     Raises:
         ConfigError: for a wrong variable, key or value.
     """
-    request = RecipeRequest.read(words, also=[FOLDER, *ends.given_models(words)])
-    variables, keys = request.variables, request.keys
-    chosen = for_optimizer({k: v for k, v in variables.items() if k != FOLDER}, keys)
-    stages, target = _stages(commands), folder
-    size = read_size(chosen.get("size") or "full")
+    given, keys = split_words(words, also=[FOLDER, *ends.given_models(words)])
+    chosen = {name: value for name, value in given.items() if name != FOLDER}
+    variables = read_variables(chosen, keys)
+    stages, target, size = _stages(commands), folder, variables.size
     ends.check_start(chosen, is_test=size.overfit)
     stages = ends.with_model(stages, chosen)
     if chosen:
-        target = folder.with_name(recipe_name(stages, chosen) + ends.label_of(chosen))
+        target = folder.with_name(recipe_name(stages, variables) + ends.label_of(chosen))
     if chosen and not size.overfit:  # that test measures step 0 itself
         controls = partial(_with_controls, size=size)
         stages = resolve(stages, [Rule("design", "the paper has no figures to compare", controls)])
-    if FOLDER in variables:
-        if not variables[FOLDER]:
+    if FOLDER in given:
+        if not given[FOLDER]:
             raise ConfigError(f"{FOLDER}: needs a value; leave it out for {target}")
-        target = Path(variables[FOLDER])
+        target = Path(given[FOLDER])
     move = partial(_moved_stage, old=folder, new=target)
     stages = resolve(stages, [Rule("design", f"the folder {target}", move, ALL_KEYS)])
     stages, skipped = ends.from_model(stages, chosen, keys)
     if size.overfit:
-        recipe = overfit_recipe(stages, chosen, keys, folder=target, has_gpus=has_gpus(size))
+        recipe = overfit_recipe(stages, variables, folder=target, has_gpus=has_gpus(size))
         pick, last = (StageCommand(config=recipe.stages[end].config) for end in (0, -1))
         commands = [pick, *commands, last]
     else:
-        recipe = apply_recipe(stages, chosen, keys)
+        recipe = apply_recipe(stages, variables)
     rest = [
         ConsoleCommand(words=tuple(moved(word, folder, target) for word in command.words))
         if isinstance(command, ConsoleCommand)
@@ -157,7 +156,7 @@ def adapt(
     return Adapted(
         commands=[*map(read_command, recipe.preparations), *rest],
         folder=target,
-        variables=variables,
+        variables=given,
         recipe=recipe,
         result=str(target / JUDGE / "index.html") if size.overfit else None,
     )

@@ -32,8 +32,6 @@ def check_start(variables: Mapping[str, str], *, is_test: bool) -> None:
     if INIT in variables and VAE in variables:
         raise ConfigError("init: fine-tunes a VAE, and vae= takes one as it is; give one of them")
     for name in variables.keys() & {INIT, VAE}:
-        if not variables[name]:
-            raise ConfigError(f"{name}: needs a value; name a model, or leave it out")
         if is_test:
             raise ConfigError(f"{name}: the overfitting test trains from scratch; use size=mini")
         for other in filter(variables.__contains__, OF_THE_NETWORK):

@@ -51,7 +51,7 @@ class Stage:
     latent: str | None = None
     """The latent of its VAE, such as ``t4s8c16``, if a variable or a study's factor chooses one."""
     network: str | None = None
-    """A value of ``backbone=`` that a study's factor chooses for this stage."""
+    """A value of ``backbone=``, which a study's factor may also choose for this stage alone."""
     model: Model | None = None
     """The trained VAE whose network it takes."""
 

@@ -13,22 +13,10 @@ from launchers.recipe.clip_keys import buckets
 from launchers.recipe.keys import Stage
 from launchers.recipe.sizes import Size, SizeFiles
 from pvvae.config.layers import found_at
-from pvvae.config.overrides import dotted, expanded
 from pvvae.errors import ConfigError
 from stages import program
 
 PAPERS = "adamw"
-
-
-def chosen_optimizer(variables: Mapping[str, str]) -> str | None:
-    """The value of ``optimizer=``, unless it is the paper's."""
-    name = variables.get("optimizer", PAPERS)
-    return None if name == PAPERS else name
-
-
-def named_optimizer(variables: Mapping[str, str], keys: Mapping[str, Any]) -> Any:
-    """The optimizer that the command line names for all stages, in whichever way, if any."""
-    return dotted(expanded(keys, {"stage": None})).get("optimizer.name", variables.get("optimizer"))
 
 
 def with_own_rates(stages: Sequence[Stage], files: SizeFiles) -> tuple[list[Stage], list[str]]:

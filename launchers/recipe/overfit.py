@@ -7,10 +7,8 @@ from pathlib import Path
 from typing import Any
 
 from launchers.recipe.keys import Rule, Stage, with_keys
-from launchers.recipe.latent import LATENT
-from launchers.recipe.optimizer import PAPERS, named_optimizer
-from launchers.recipe.recipe import PREPARE, Recipe, apply_recipe
-from launchers.recipe.sizes import read_size
+from launchers.recipe.recipe import Recipe, apply_recipe
+from launchers.recipe.variables import PREPARE, Variables, read_variables
 from pvvae.config import read_overrides
 from pvvae.config.layers import Change
 from pvvae.config.sources import SHIPPED_CONFIGS
@@ -32,45 +30,31 @@ RATES = ("fps", "frame_stride", "data.fps", "data.frame_stride")
 """Keys that only the first stage takes, since it stores the clips at their final rate."""
 
 
-def for_optimizer(variables: Mapping[str, str], keys: Mapping[str, Any]) -> dict[str, str]:
-    """Replace ``size=overfit`` with its AdamW variant if the user has chosen AdamW."""
-    if (variables.get("size"), named_optimizer(variables, keys)) == ("overfit", PAPERS):
-        return {**variables, "size": str(SHIPPED_CONFIGS / "sizes" / f"overfit_{PAPERS}.yaml")}
-    return dict(variables)
-
-
 def overfit_recipe(
-    stages: Sequence[Stage],
-    variables: Mapping[str, str],
-    keys: Mapping[str, Any],
-    *,
-    folder: Path,
-    has_gpus: bool,
+    stages: Sequence[Stage], variables: Variables, *, folder: Path, has_gpus: bool
 ) -> Recipe:
     """Like ``apply_recipe``, adding stages in ``folder`` that pick clips and score the result.
 
     Raises:
         ConfigError: for a wrong variable, key or value, or one that the test has no use for.
     """
-    if "images" in variables or variables.get("text", "false").lower() != "false":
-        name = "images" if "images" in variables else "text"
+    given, keys, picked = variables.typed, variables.keys, str(folder / PICK)
+    if "images" in given or variables.has_text:
+        name = "images" if "images" in given else "text"
         raise ConfigError(
             f"{name}: the overfitting test takes only clips and classes; leave it out"
         )
     if absent := set(JUDGED.values()) - {stage.output for stage in stages}:
         raise ConfigError(f"size: the overfitting test needs a stage for the {min(absent)}; add it")
-    size, picked = read_size(variables["size"]), str(folder / PICK)
-    of_source = {k: v for k, v in variables.items() if k == "videos" or k.startswith(PREPARE)}
+    of_source = {k: v for k, v in given.items() if k == "videos" or k.startswith(PREPARE)}
     of_pick = {k: v for k, v in keys.items() if k in RATES or k.startswith(f"{PICK}.")}
-    recipe = apply_recipe(
-        stages,
-        {k: v for k, v in variables.items() if k not in of_source},
+    rest = read_variables(
+        {name: value for name, value in given.items() if name not in of_source},
         {key: value for key, value in keys.items() if key not in of_pick},
-        picked=picked,
-        has_gpus=has_gpus,
     )
+    recipe = apply_recipe(stages, rest, picked=picked, has_gpus=has_gpus)
     typed = {key.removeprefix("predictive.") for key in keys}
-    if LATENT in variables and typed.isdisjoint(("steps", "objective.gan_start")):
+    if variables.latent and typed.isdisjoint(("steps", "objective.gan_start")):
         predictor = JUDGED["predictor"]
         longer = Rule("derived", "another latent takes longer", _longer, on_conflict="skip")
         recipe.stages = [longer(s) if s.output == predictor else s for s in recipe.stages]
@@ -81,7 +65,7 @@ def overfit_recipe(
     runs = {key: plains[output]["run"] for key, output in JUDGED.items()}
     last = _shared(JUDGE, {"run": str(folder / JUDGE), "picked": picked} | runs)
     return replace(
-        recipe, stages=[first, *recipe.stages, last], gpu=size.gpu if has_gpus else "cpu"
+        recipe, stages=[first, *recipe.stages, last], gpu=rest.size.gpu if has_gpus else "cpu"
     )
 
 
@@ -104,8 +88,6 @@ def _source_keys(variables: Mapping[str, str]) -> dict[str, Any]:
     keys: dict[str, Any] = {}
     for name, value in variables.items():
         option = name.removeprefix(PREPARE).replace("-", "_")
-        if not value:
-            raise ConfigError(f"{name}: needs a value; leave it out for the default")
         if (option, value) == ("videos", BALLS):
             keys["balls"] = True
         elif option in ("videos", "files"):

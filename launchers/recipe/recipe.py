@@ -1,6 +1,5 @@
 """From variables such as ``videos=`` and ``size=`` to the overrides of each stage."""
 
-import os
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import partial
@@ -18,7 +17,6 @@ from launchers.recipe.clip_keys import (
     fills,
     in_words,
     largest_filled,
-    read_resolution,
     resolutions,
     typical,
     untrained_size,
@@ -26,33 +24,12 @@ from launchers.recipe.clip_keys import (
 )
 from launchers.recipe.ends import VAE, latent_channels_of
 from launchers.recipe.keys import ALL_KEYS, Rule, Stage, keys_for, resolve, with_keys
-from launchers.recipe.latent import LATENT, check_latents, latent_label, read_latent, with_latent
-from launchers.recipe.optimizer import (
-    PAPERS,
-    chosen_optimizer,
-    named_optimizer,
-    with_larger_micro_batches,
-    with_own_rates,
-)
+from launchers.recipe.latent import LATENT, check_latents, read_latent, with_latent
+from launchers.recipe.optimizer import PAPERS, with_larger_micro_batches, with_own_rates
 from launchers.recipe.own_data import OwnData
-from launchers.recipe.rules import (
-    backbone_of,
-    backbone_sets,
-    is_fast,
-    sized,
-    variable_rules,
-    wants_text,
-    with_design,
-)
-from launchers.recipe.sizes import (
-    LADDER,
-    MOST_GPUS,
-    Size,
-    SizeFiles,
-    read_size,
-    size_label,
-)
-from pvvae.config import read_overrides
+from launchers.recipe.rules import backbone_of, backbone_sets, sized, variable_rules, with_design
+from launchers.recipe.sizes import LADDER, MOST_GPUS, Size, read_size
+from launchers.recipe.variables import PREPARE, VARIABLES, Variables
 from pvvae.config.layers import Change
 from pvvae.config.overrides import dotted
 from pvvae.config.sources import find_config
@@ -65,11 +42,6 @@ if TYPE_CHECKING:
     from arch.interface import Backbone, BackboneConfig
 
 
-VARIABLES = (
-    "videos", "images", "size", "backbone", LATENT, RESOLUTION, "text", "recipe", "optimizer",
-)  # fmt: skip
-PREPARE = "prepare."
-"""Prefix of the options of ``pvvae data prepare``, as in ``prepare.fps=10``."""
 WIDTH_PER_CHANNEL = 4
 """Least width of Latte for each latent channel. Ours: it learned motion at 6, and none at 2."""
 
@@ -79,8 +51,7 @@ class Recipe:
     """Stages after the variables and keys have been applied, and what else those imply."""
 
     name: str
-    """``NETWORK_SIZE``, followed by ``_t4s8c16``, ``_fast``, ``_muon``, ``_144x256`` and
-    ``_balls`` if they apply."""
+    """The network's registered name, followed by the label of the variables."""
     stages: list[Stage]
     slurm: dict[str, Any]
     gpu: str
@@ -102,36 +73,22 @@ class Recipe:
         return [dict(stage.sets) for stage in self.stages]
 
 
-def is_variable(name: str, value: str = "") -> bool:
-    """Whether ``name=value`` chooses a recipe, and is not a key of a stage."""
-    if name == "optimizer" and (":" in value or "{" in value):  # a mapping of the section's keys
-        return False
-    return name in VARIABLES or name.startswith(PREPARE)
-
-
-def recipe_name(stages: Sequence[Stage], variables: Mapping[str, str]) -> str:
-    """``NETWORK_SIZE``, with the backbone's registered name, then latent, recipe and optimizer.
+def recipe_name(stages: Sequence[Stage], variables: Variables) -> str:
+    """The name of the recipe that these stages and variables come to.
 
     Raises:
-        ConfigError: for a ``backbone`` or ``latent`` that cannot be read.
+        ConfigError: for a ``backbone`` that cannot be read.
     """
-    backbone = variables.get("backbone")
+    backbone = variables.typed.get("backbone")
     own = backbone_sets(backbone) if backbone else backbone_of(stages).plain
     holder = stages[0].model.network if stages[0].model else own
-    network = "latte" if VAE in variables else holder["backbone"].get("name")
-    name = f"{network}_{size_label(variables.get('size', 'full'))}"
-    latent = latent_label(variables[LATENT]) if LATENT in variables else None
-    endings = [latent, "fast" if is_fast(variables) else None, chosen_optimizer(variables)]
-    if RESOLUTION in variables:
-        endings.append("x".join(map(str, read_resolution(variables[RESOLUTION]))))
-    endings += [balls.LABEL] if balls.names_balls(variables.get("videos")) else []
-    return "_".join(filter(None, [name, *endings]))
+    network = "latte" if VAE in variables.typed else holder["backbone"].get("name")
+    return f"{network}_{variables.label}"
 
 
 def apply_recipe(
     stages: Sequence[Stage],
-    variables: Mapping[str, str],
-    keys: Mapping[str, Any] | None = None,
+    variables: Variables,
     *,
     picked: str | None = None,
     has_gpus: bool = True,
@@ -143,47 +100,42 @@ def apply_recipe(
 
     Args:
         stages: at least one must train a VAE.
-        variables: ``videos``, ``images``, ``size``, ``backbone``, ``latent``, ``text``,
-            ``resolution``, ``recipe``, ``optimizer`` and ``prepare.OPTION``.
-        keys: values by ``key.path``, as :func:`with_keys` takes them.
+        variables: those of the command line, with its keys.
         picked: the folder of an overfitting test's clips, in place of ``videos``.
         has_gpus: False applies the size's keys for a machine without GPUs.
 
     Raises:
         ConfigError: for a wrong variable, key or value. Faults of the data are ``problems``.
     """
-    for name, value in variables.items():
-        if not value:
-            raise ConfigError(f"{name}: needs a value; leave it out for the default")
-    keys, size_name = keys or {}, variables.get("size", "full")
-    on_balls = balls.names_balls(variables.get("videos"))
-    adamw = named_optimizer(variables, keys) == PAPERS
-    files = SizeFiles.read(size_name, on_balls=on_balls, adamw=adamw)
-    size, names = files.size, {name for stage in stages for name in stage.names}
+    size, trains_vae = variables.size, VAE not in variables.typed
     if size.overfit and picked is None:
-        raise ConfigError(f"size: {size_name} is a test for pipelines; rehearse with size=mini")
-    if LATENT in variables:
-        stages = [replace(stage, latent=latent_label(variables[LATENT])) for stage in stages]
+        raise ConfigError(
+            f"size: {variables.typed['size']} is a test for pipelines; rehearse with size=mini"
+        )
+    name, network = recipe_name(stages, variables), variables.typed.get("backbone")
+    stages = [
+        replace(stage, latent=variables.latent or stage.latent, network=stage.network or network)
+        for stage in stages
+    ]
+    names = {name for stage in stages for name in stage.names}
     on_cpus = {} if has_gpus else dotted(size.without_gpus)
     begun = []
-    for stage, design in zip(sized(stages, files, variables), stages, strict=True):
+    for stage, design in zip(sized(stages, variables.size_files), stages, strict=True):
         stage = stage.under(Change("size", "without_gpus", keys_for(stage, on_cpus, names=names)))
-        begun += resolve([stage], variable_rules(design, size, variables, keys, names))
-    layers = _Layers(begun, stages, size, variables, keys, names)
+        begun += resolve([stage], variable_rules(design, variables, names))
+    layers = _Layers(begun, stages, variables, names)
 
     # How the data is prepared depends on the stages, so they are resolved once without it.
     draft = layers.with_data({})
     backbone = backbone_of(draft).load().backbone
-    if RESOLUTION in variables and VAE not in variables:
+    if variables.resolution and trains_vae:
         with said_of(RESOLUTION):
-            _without_weights(backbone).check_size(*read_resolution(variables[RESOLUTION]))
+            _without_weights(backbone).check_size(*variables.resolution)
     check_latents(draft)
-    _check_optimizer(draft, variables, keys)
-    if on_balls:
+    _check_optimizer(draft, variables)
+    if variables.on_balls:
         balls.check_lawful(draft)
-    recipe = Recipe(
-        name=recipe_name(stages, variables), stages=draft, slurm=size.slurm, gpu=size.gpu
-    )
+    recipe = Recipe(name=name, stages=draft, slurm=size.slurm, gpu=size.gpu)
     _add_data(recipe, layers, picked=picked)
     channels = partial(_with_channels, channels=backbone.latent_channels, recipe=recipe)
     samples = partial(clip_keys.with_size_of_samples, stages=recipe.stages)
@@ -191,13 +143,13 @@ def apply_recipe(
         Rule("derived", "the VAE's channels", channels),
         Rule("derived", "it scores the samples that generate makes", samples, on_conflict="refuse"),
     ]
-    if is_fast(variables) and size.fast_gpus:
+    if variables.is_fast and size.fast_gpus:
         merged = partial(with_larger_micro_batches, gpus=size.fast_gpus)
         derived.append(Rule("derived", "recipe=fast", merged, on_conflict="skip"))
         recipe.slurm = size.slurm | {MOST_GPUS: dict(size.fast_gpus)}
-    recipe.stages, on_rates = with_own_rates(resolve(recipe.stages, derived), files)
+    recipe.stages, on_rates = with_own_rates(resolve(recipe.stages, derived), variables.size_files)
     recipe.notes += clip_keys.disagreement(recipe.stages)
-    recipe.notes += untrained_size(recipe.stages, keys) if VAE not in variables else ()
+    recipe.notes += untrained_size(recipe.stages, variables.keys) if trains_vae else ()
     recipe.notes += on_rates
     return recipe
 
@@ -208,9 +160,7 @@ class _Layers:
 
     stages: Sequence[Stage]
     designs: Sequence[Stage]
-    size: Size
-    variables: Mapping[str, str]
-    keys: Mapping[str, Any]
+    variables: Variables
     names: set[str]
 
     def with_data(self, folders: Mapping[str, str]) -> list[Stage]:
@@ -221,38 +171,41 @@ class _Layers:
             )
             for stage, design in zip(self.stages, self.designs, strict=True)
         ]
-        stages = with_keys(stages, self.keys, variables=VARIABLES)
+        stages = with_keys(stages, self.variables.keys, variables=VARIABLES)
         pairs = zip(stages, self.designs, strict=True)
         return [resolve([stage], self._shape_rules(stage, design))[0] for stage, design in pairs]
 
     def _data_rules(self, design: Stage, folders: Mapping[str, str]) -> Iterator[Rule]:
         name = _source_of(design, folders)
-        source = f"{name}={self.variables.get(name, folders.get(name))}"
-        if balls.names_balls(self.variables.get("videos")):
+        source = f"{name}={self.variables.typed.get(name, folders.get(name))}"
+        if self.variables.on_balls:
             folder = folders.get("videos", BALLS)
             yield Rule(
                 "variable", source, partial(balls.with_scores, folder=folder, stated=design.sets)
             )
-        sets = _data_sets(design, folders, self.size)
+        sets = _data_sets(design, folders, self.variables.size)
         yield Rule("variable", source, lambda s: s.with_sets(sets), tuple(design.interface.inputs))
 
     def _shape_rules(self, stage: Stage, design: Stage) -> Iterator[Rule]:
         """The variables that build on the final network and buckets, and so follow the keys."""
         if stage.latent:
-            typed = dotted(keys_for(stage, self.keys, names=self.names))
+            typed = dotted(keys_for(stage, self.variables.keys, names=self.names))
             apply = partial(with_latent, typed=typed)
             yield Rule("variable", f"{LATENT}={stage.latent}", apply, ALL_KEYS, after="key")
-        if shared := clip_keys.shared_values(self.size.keys(None), self.keys):
+        if shared := clip_keys.shared_values(self.variables.size.keys(None), self.variables.keys):
             apply = partial(clip_keys.with_shared, values=shared, stated=self._stated(design))
             source = " ".join(f"{key}={value}" for key, value in shared.items())
             yield Rule("variable", source, apply, ALL_KEYS, after="key")
 
     def _stated(self, design: Stage) -> set[str]:
         """The keys that a shared length or frame rate does not replace."""
-        found = {*dotted(design.sets), *dotted(keys_for(design, self.keys, names=self.names))}
-        if "frames" not in self.keys:
+        found = {
+            *dotted(design.sets),
+            *dotted(keys_for(design, self.variables.keys, names=self.names)),
+        }
+        if "frames" not in self.variables.keys:
             found |= {"data.buckets"} & keys_for(
-                design, self.size.keys(None), names=self.names
+                design, self.variables.size.keys(None), names=self.names
             ).keys()
         alike = (one for one in self.designs if one.kind == design.kind)
         if any(one.label and "data.buckets" in one.sets for one in alike):
@@ -260,12 +213,10 @@ class _Layers:
         return found
 
 
-def _check_optimizer(
-    stages: Sequence[Stage], variables: Mapping[str, str], keys: Mapping[str, Any]
-) -> None:
-    name = variables.get("optimizer")
+def _check_optimizer(stages: Sequence[Stage], variables: Variables) -> None:
+    name = variables.typed.get("optimizer")
     used = {s.plain["optimizer"].get("name", PAPERS) for s in stages if s.plain.get("optimizer")}
-    is_typed = any(key.endswith("optimizer.name") for key in keys)
+    is_typed = any(key.endswith("optimizer.name") for key in variables.keys)
     if name and name not in used and not is_typed:
         places = (one for stage in stages for one in stage.changes[::-1])
         source = next((one.source for one in places if "optimizer.name" in dotted(one.sets)), "")
@@ -281,14 +232,14 @@ def _check_optimizer(
 
 def _add_data(recipe: Recipe, layers: _Layers, *, picked: str | None) -> None:
     """Plan the preparations, and resolve the recipe's stages on their folders."""
-    draft, size, variables = recipe.stages, layers.size, layers.variables
-    sources = _sources(variables, draft, size)
+    draft, variables, size = recipe.stages, layers.variables, layers.variables.size
+    sources = _sources(variables.typed, draft, size, needs_captions=variables.has_text)
     users = {
         name: [i for i, stage in enumerate(draft) if _source_of(stage, sources) == name]
         for name in sources
     }
-    by_size = RESOLUTION not in variables and not any("buckets" in key for key in layers.keys)
-    size_name = variables.get("size", "full") if by_size else None
+    by_size = not (variables.resolution or any("buckets" in key for key in variables.keys))
+    size_name = variables.typed.get("size", "full") if by_size else None
     folders, sizes = {} if picked is None else {"videos": picked}, {}
     for name, source in sources.items():
         times = ENLARGEMENT if name == "videos" and size.camera_motion is not None else 1
@@ -303,7 +254,7 @@ def _add_data(recipe: Recipe, layers: _Layers, *, picked: str | None) -> None:
 
 
 def _sources(
-    variables: Mapping[str, str], stages: Sequence[Stage], size: Size
+    variables: Mapping[str, str], stages: Sequence[Stage], size: Size, *, needs_captions: bool
 ) -> dict[str, OwnData]:
     options = {
         name.removeprefix(PREPARE).replace("_", "-"): value
@@ -323,7 +274,7 @@ def _sources(
             frames=max(spans),
             options=_storing(size, rates, options) | options,
             fps=max(filter(None, rates), default=None),
-            needs_captions=wants_text(variables),
+            needs_captions=needs_captions,
         )
     if options and ("videos" not in found or found["videos"].prepared):
         raise ConfigError(
@@ -470,23 +421,3 @@ def _with_channels(stage: Stage, channels: int, recipe: Recipe) -> Stage:
     if denoiser.get("latent_channels") == channels:
         return stage
     return stage.with_sets({"denoiser.latent_channels": channels})
-
-
-@dataclass(frozen=True)
-class RecipeRequest:
-    """The variables, such as ``videos=``, and the stages' keys that a command line gives."""
-
-    variables: dict[str, str]
-    """Text as typed, not YAML: a folder may be called "2024" or "a: b"."""
-    keys: dict[str, Any]
-
-    @classmethod
-    def read(cls, words: Sequence[str], *, also: Sequence[str] = ()) -> RecipeRequest:
-        """Split ``name=value`` arguments into variables and keys; ``also`` adds variable names."""
-        pairs = [word.partition("=") for word in words]
-        variables = {
-            name: os.path.expanduser(value)
-            for name, equals, value in pairs
-            if equals and (is_variable(name, value) or name in also)
-        }
-        return cls(variables, read_overrides(["".join(p) for p in pairs if p[0] not in variables]))

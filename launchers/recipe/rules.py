@@ -11,15 +11,12 @@ from launchers.recipe.clip_keys import (
     CAMERA_MOTION,
     RESOLUTION,
     camera_sets,
-    read_resolution,
     with_resolution,
 )
 from launchers.recipe.keys import ALL_KEYS, Rule, Stage, check_values, keys_for, with_keys
-from launchers.recipe.optimizer import (
-    with_cheaper_pixels,
-    with_optimizer,
-)
+from launchers.recipe.optimizer import with_cheaper_pixels, with_optimizer
 from launchers.recipe.sizes import Size, SizeFiles
+from launchers.recipe.variables import Variables
 from pvvae import config as codec
 from pvvae.config.layers import (
     Change,
@@ -49,13 +46,13 @@ WIRING = ("run", "stage", "plugins", "seed")
 # --- The config and the size
 
 
-def sized(stages: Sequence[Stage], files: SizeFiles, variables: Mapping[str, str]) -> list[Stage]:
+def sized(stages: Sequence[Stage], files: SizeFiles) -> list[Stage]:
     """The stages without their design: their configs, the chosen network, and the size.
 
     Raises:
         ConfigError: for a wrong key or value in a user's size file.
     """
-    bare = [_with_network(_bare(stage), variables.get("backbone")) for stage in stages]
+    bare = [_with_network(_bare(stage)) for stage in stages]
     main = backbone_of(bare).plain["backbone"]
     file = next((str(one.path) for one in files.files[::-1] if one.author == "user"), None)
     names = set(program.names())
@@ -67,7 +64,7 @@ def sized(stages: Sequence[Stage], files: SizeFiles, variables: Mapping[str, str
             with_keys(bare, {k: v for k, v in keys.items() if k.partition(".")[0] not in absent})
 
     def scaled(stage: Stage) -> Stage:
-        is_named = (stage.network or variables.get("backbone")) in (None, *NETWORKS)
+        is_named = stage.network in (None, *NETWORKS)
         network = stage.plain.get("backbone", main).get("name") if is_named else None
         if file:
             check_values(stage, keys_for(stage, files.size.keys(network), names=names), file=file)
@@ -103,8 +100,8 @@ def _bare(stage: Stage) -> Stage:
     return stage.under(*(edits(file) for file in files if file.author == "user"))
 
 
-def _with_network(stage: Stage, backbone: str | None) -> Stage:
-    name = stage.network or backbone
+def _with_network(stage: Stage) -> Stage:
+    name = stage.network
     if stage.model:
         source, chosen = stage.model.word, stage.model.network
     elif name:
@@ -127,17 +124,12 @@ def _with_network(stage: Stage, backbone: str | None) -> Stage:
 # --- The variables
 
 
-def variable_rules(
-    design: Stage,
-    size: Size,
-    variables: Mapping[str, str],
-    keys: Mapping[str, Any],
-    names: set[str],
-) -> Iterator[Rule]:
+def variable_rules(design: Stage, variables: Variables, names: set[str]) -> Iterator[Rule]:
     """The rules of the variables other than the data, for a stage with this ``design``."""
+    size, keys = variables.size, variables.keys
 
     def rule(name: str, apply: Callable[[Stage], Stage], *decides: str) -> Rule:
-        return Rule("variable", f"{name}={variables[name]}", apply, decides)
+        return Rule("variable", variables.word(name), apply, decides)
 
     if size.camera_motion is not None:
         sets = camera_sets(design, keys.get(CAMERA_MOTION, size.camera_motion))
@@ -146,15 +138,15 @@ def variable_rules(
         yield Rule(layer, CAMERA_MOTION, lambda s: s.with_sets(sets), ALL_KEYS * is_typed)
     if design.model:
         yield Rule("variable", design.model.word, _with_discriminator_of_model)
-    if RESOLUTION in variables:
-        yield replace(resolution_rule(variables), decides=ALL_KEYS)
-    if balls.names_balls(variables.get("videos")):
+    if variables.resolution:
+        yield rule(RESOLUTION, partial(with_resolution, resolution=variables.resolution), *ALL_KEYS)
+    if variables.on_balls:
         yield rule("videos", balls.with_whole_frames)
-    if wants_text(variables):
+    if variables.has_text:
         yield rule("text", partial(_with_text, size=size))
-    if is_fast(variables):
+    if variables.is_fast:
         yield rule("recipe", with_cheaper_pixels)
-    if name := variables.get("optimizer"):
+    if name := variables.typed.get("optimizer"):
         yield rule(
             "optimizer",
             lambda stage: with_optimizer(stage, name, size, keys_for(stage, keys, names=names)),
@@ -168,56 +160,31 @@ def _with_discriminator_of_model(stage: Stage) -> Stage:
     return stage.with_sets({"discriminator": stored}) if stored else stage
 
 
-def resolution_rule(variables: Mapping[str, str]) -> Rule:
-    """The rule of ``resolution=``."""
-    apply = partial(with_resolution, resolution=read_resolution(variables[RESOLUTION]))
-    return Rule("variable", f"{RESOLUTION}={variables[RESOLUTION]}", apply)
-
-
-# --- The design
-
-
-def with_design(stage: Stage, design: Stage, variables: Mapping[str, str]) -> Stage:
-    """Apply a pipeline's line or a study's stage, whose own sizes give way to ``resolution=``."""
-    stage = stage.under(*(replace(one, after="design") for one in design.changes))
-    stated = {key.rpartition(".")[2] for key in dotted(design.sets)}
-    mine = {key.rpartition(".")[2] for key in users_values(design.changes, stage.plain)}
-    if RESOLUTION in variables and (stated - mine) & {"buckets", "height", "width"}:
-        resized = replace(resolution_rule(variables), after="design")(stage)
-        if resized.plain != stage.plain:
-            return resized
-    return stage
-
-
-# --- Reading variables
-
-
-def is_fast(variables: Mapping[str, str]) -> bool:
-    """Whether ``recipe=fast`` was given."""
-    word = variables.get("recipe", "paper")
-    if word not in ("paper", "fast"):
-        raise ConfigError(f"recipe: must be paper or fast, got {quoted(word)}")
-    return word == "fast"
-
-
-def wants_text(variables: Mapping[str, str]) -> bool:
-    """Whether ``text=true`` was given."""
-    word = variables.get("text", "false")
-    if word.lower() not in ("true", "false"):
-        raise ConfigError(
-            f"text: must be true or false, got {quoted(word)}; name an encoder as text.model=..."
-        )
-    if word.lower() == "true" and "videos" not in variables:
-        raise ConfigError("text: the paper's data has no captions; add videos=DIR")
-    return word.lower() == "true"
-
-
 def _with_text(stage: Stage, size: Size) -> Stage:
     if stage.output == "latents":
         return stage.with_sets({"flips": False})  # captions say left and right
     if stage.output == "denoiser":
         return stage.with_sets({"text": size.text, "denoiser.num_classes": None})
     return stage
+
+
+# --- The design
+
+
+def with_design(stage: Stage, design: Stage, variables: Variables) -> Stage:
+    """Apply a pipeline's line or a study's stage, whose own sizes give way to ``resolution=``."""
+    stage = stage.under(*(replace(one, after="design") for one in design.changes))
+    stated = {key.rpartition(".")[2] for key in dotted(design.sets)}
+    mine = {key.rpartition(".")[2] for key in users_values(design.changes, stage.plain)}
+    if variables.resolution and (stated - mine) & {"buckets", "height", "width"}:
+        resize = partial(with_resolution, resolution=variables.resolution)
+        resized = Rule("variable", variables.word(RESOLUTION), resize, after="design")(stage)
+        if resized.plain != stage.plain:
+            return resized
+    return stage
+
+
+# --- The network
 
 
 def _backbone_file(name: str) -> Path:

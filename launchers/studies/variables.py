@@ -9,13 +9,13 @@ from functools import reduce
 from pathlib import Path
 from typing import Any
 
-from launchers.recipe import Recipe, Stage, apply_recipe, balls, is_variable
+from launchers.recipe import Recipe, Stage, apply_recipe, balls
 from launchers.recipe.clip_keys import CAMERA_MOTION, buckets, with_frames
 from launchers.recipe.keys import keys_for
 from launchers.recipe.latent import LATENT, latent_label
 from launchers.recipe.prepared import origin_of
-from launchers.recipe.recipe import RecipeRequest
 from launchers.recipe.sizes import LADDER, SHIPPED, read_size, size_label
+from launchers.recipe.variables import Variables, is_variable, read_variables, split_words
 from launchers.shipped_configs import config_named
 from launchers.slurm.resources import over_defaults
 from launchers.studies.exact_scores import with_exact_scores
@@ -128,7 +128,7 @@ def _distance(vae: Mapping[str, Any], size: str) -> int:
     """The number of keys in which a VAE's config differs from a size's. No run stores its size."""
     network = "cnn" if vae["backbone"]["name"] == "cnn" else "vit"
     stage = Stage(config_named(f"configs/{network}/predictive.yaml"))
-    sized = apply_recipe([stage], {"size": size}).stages[0]
+    sized = apply_recipe([stage], read_variables({"size": size})).stages[0]
     return len(codec.differences(vae, program.resolved(sized.load())))
 
 
@@ -179,8 +179,7 @@ def read_with_variables(path: Path, words: Sequence[str]) -> tuple[Study, Stated
         pipeline = named[0].removeprefix(f"{PIPELINE}=") if named else None
         words = [word for word in words if word not in named]
     own = [word for word in words if is_own(word) and word.partition("=")[0] not in declared]
-    request = RecipeRequest.read([word for word in words if word not in own])
-    typed, keys = request.variables, request.keys
+    typed, keys = split_words([word for word in words if word not in own])
     are_rows_typed = not keys.keys().isdisjoint(("networks", "equal"))
     nested = codec.apply_overrides({}, own).get("variables")
     given = {**declared, **(nested if isinstance(nested, Mapping) else {}), **keys, **typed}
@@ -216,7 +215,7 @@ def read_with_variables(path: Path, words: Sequence[str]) -> tuple[Study, Stated
         return [replace(one, sets=_filled(one.sets, placeholders)) for one in changes]
 
     with prefixed(str(path)):
-        settings, recipe = _recipe(study, design, variables, keys)
+        settings, recipe = _recipe(study, design, read_variables(variables, keys))
         recipe = recipe if pipeline is None else with_pipeline_data(recipe, study)
         study = without_empty_subsets(study, recipe)
     recipe.flaws += flaws
@@ -313,38 +312,39 @@ def _latent_of(study: Study, arm: Arm) -> str | None:
 
 
 def _recipe(
-    study: Study, design: Design, variables: Mapping[str, str], keys: Mapping[str, Any]
+    study: Study, design: Design, variables: Variables
 ) -> tuple[dict[Variant, Settings], Recipe]:
     """The settings of every variant of the stages, and the recipe of those that have a config."""
+    typed, keys = variables.typed, variables.keys
     plain = [(name, PLAIN) for name, entry in study.stages.items() if entry.config is not None]
     found = dict.fromkeys(_variant(study, arm, name) for arm in study.arms for name, _ in plain)
     # The stages as they are declared come last, since the last VAE names the recipe.
     variants = [*(one for one in found if one[1] != PLAIN), *plain]
-    designed = [_stage(study, one, design, has_images="images" in variables) for one in variants]
+    designed = [_stage(study, one, design, has_images="images" in typed) for one in variants]
     stages = [stage for stage, _ in designed]
     if (
-        "backbone" in variables
+        "backbone" in typed
         and len({s.plain["backbone"].get("name") for s in stages if "backbone" in s.plain}) > 1
     ):
         raise ConfigError("backbone: this study compares backbones itself; leave it out")
-    if LATENT in variables and any(stage.latent for stage in stages):
+    if variables.latent and any(stage.latent for stage in stages):
         raise ConfigError(f"{LATENT}: this study compares latents itself; leave it out")
     lengths = [json.loads(shape).get(CLIP_FRAMES) for _, shape in variants]
     if any(length is not None for length in lengths):
-        size = {name: variables[name] for name in ("size", "backbone") if name in variables}
+        size = {name: typed[name] for name in ("size", "backbone") if name in typed}
         unchanged = [replace(stage, latent=None) for stage in stages]
-        typed = {key: value for key, value in keys.items() if key.endswith(BUCKETS)}
-        drafts = apply_recipe(unchanged, size, typed)
+        clips = {key: value for key, value in keys.items() if key.endswith(BUCKETS)}
+        drafts = apply_recipe(unchanged, read_variables(size, clips))
         stages = list(map(_with_frames, stages, drafts.stages, lengths, strict=True))
-    recipe = apply_recipe(stages, variables, keys)
+    recipe = apply_recipe(stages, variables)
     moves = any(v for sets in recipe.sets for k, v in sets.items() if k.endswith("camera_motion"))
     words = recipe.preparations[0] if recipe.preparations else ()
-    has_room = read_size(variables.get("size", "full")).camera_motion is not None
-    if moves and not has_room and "--short-side" in words and SHORT_SIDE not in variables:
+    has_room = variables.size.camera_motion is not None
+    if moves and not has_room and "--short-side" in words and SHORT_SIDE not in typed:
         # Crops are never enlarged, so they can only pan and zoom in larger frames.
         side = ENLARGEMENT * int(words[words.index("--short-side") + 1])
-        recipe = apply_recipe(stages, {**variables, SHORT_SIDE: str(side)}, keys)
-    recipe = _as_named(recipe, variables.get("videos"))
+        recipe = apply_recipe(stages, replace(variables, typed={**typed, SHORT_SIDE: str(side)}))
+    recipe = _as_named(recipe, typed.get("videos"))
     names = {name for stage in stages for name in stage.names}
     commands = (name for name, entry in study.stages.items() if entry.config is None)
     settings = {(name, PLAIN): layers.merged({}, design(name, None)) for name in commands}

@@ -15,7 +15,7 @@ import torch
 from torch._inductor import compile_fx, config, scheduler
 from torch.utils._pytree import tree_leaves, tree_map_only
 
-from launchers.recipe import Stage, apply_recipe
+from launchers.recipe import Stage, apply_recipe, read_variables
 from launchers.recipe.optimizer import with_cheaper_pixels
 from launchers.recipe.sizes import MOST_GPUS
 from pvvae.config.sources import SHIPPED_CONFIGS
@@ -158,7 +158,8 @@ def savings(network, kind, monkeypatch):
     """A stage's plan after each saving."""
     paper = Stage(SHIPPED_CONFIGS / network / f"{kind}.yaml")
     recipe = apply_recipe(
-        [Stage(SHIPPED_CONFIGS / network / "predictive.yaml"), paper], {"recipe": "fast"}
+        [Stage(SHIPPED_CONFIGS / network / "predictive.yaml"), paper],
+        read_variables({"recipe": "fast"}),
     )
     fast, gpus = recipe.stages[1], recipe.slurm[MOST_GPUS].get(kind, 16)
     plans = {"the paper's recipe": planned(paper, 16)[1]}

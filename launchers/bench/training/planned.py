@@ -115,7 +115,7 @@ def table(result: Mapping[str, Any]) -> str:
 
 
 def _configs(size: str, *, on_cpu: bool) -> dict[str, Any]:
-    from launchers.recipe import Stage, apply_recipe
+    from launchers.recipe import Stage, apply_recipe, read_variables
 
     keys: dict[str, Any] = {"data.slots": 1, "data.buckets": [CLIP], "slots": 1, "batch": 1}
     keys["objective.lpips_frames"] = 1  # or both VAEs would spend most of a step on it
@@ -126,7 +126,7 @@ def _configs(size: str, *, on_cpu: bool) -> dict[str, Any]:
         stages = [
             Stage(SHIPPED_CONFIGS / network / f"{name}.yaml") for name in ("predictive", "latte")
         ]
-        vae, latte = apply_recipe(stages, {"size": size}, keys).stages
+        vae, latte = apply_recipe(stages, read_variables({"size": size}, keys)).stages
         found[network] = vae.load()
     return found | {"latte": latte.load()}
 

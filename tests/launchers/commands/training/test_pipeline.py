@@ -13,8 +13,8 @@ from launchers.pipelines import annotations
 from launchers.pipelines.pipeline import FOLDER, PipelineFile, read_pipeline
 from launchers.recipe import clip_keys
 from launchers.recipe.clip_keys import CAMERA_MOTION
-from launchers.recipe.recipe import PREPARE, VARIABLES
 from launchers.recipe.sizes import SHIPPED
+from launchers.recipe.variables import PREPARE, VARIABLES
 from pvvae.config import read_yaml
 from pvvae.config.overrides import dotted
 from stages import program
