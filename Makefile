@@ -14,7 +14,7 @@ BIN := .venv/bin
 READY := .venv/.ready
 WORKERS ?= 2
 
-.PHONY: demo train quickstart test test-slow test-all matrix matrix-core remote slurm slurm-core browser browser-core
+.PHONY: demo train quickstart test test-slow test-all matrix matrix-core remote slurm slurm-core browser browser-core latex
 .PHONY: fake-gpu fake-gpu-core fake-gpu-setup fake-gpu-compiled fake-gpu-kernels
 .PHONY: test-slow-core environments environments-core durations soak fuzz check docs format setup clean always
 .DELETE_ON_ERROR:
@@ -58,7 +58,7 @@ test-slow-core: $(READY)
 durations: $(READY)
 	@$(TESTS) --store-durations
 
-test-all: test test-slow matrix slurm remote browser fake-gpu
+test-all: test test-slow matrix slurm remote browser latex fake-gpu
 
 # The long tests. Many start several processes, hence the generous timeout.
 matrix: $(READY)
@@ -125,6 +125,11 @@ browser: $(READY)
 	@command -v chromium google-chrome >/dev/null || apt-get install -y -qq chromium >/dev/null
 	@$(BIN)/python -c "import playwright" 2>/dev/null || $(BIN)/pip install -q playwright==1.66.1
 	@$(BIN)/pytest -m browser $(PAGES) tests/pvvae/report/test_in_browser.py
+
+# The other tiers skip these tests where TeX Live is missing. Installing it needs root.
+latex: $(READY)
+	@command -v pdflatex >/dev/null || { apt-get -qq update && apt-get install -y -qq --no-install-recommends texlive-latex-recommended; } >/dev/null
+	@$(BIN)/pytest -k compile $$(grep -rl --include='test_*.py' pdflatex tests)
 
 # Installs the wheel with pip and the newest packages, and runs the overfitting test outside the checkout.
 PYTHONS ?= 3.14 3.15
