@@ -20,6 +20,7 @@ from pvvae.accelerator import kernel_line, settle_accelerator
 from pvvae.allocation import refuse_copies
 from pvvae.config.deepspeed_file import with_deepspeed_option
 from pvvae.errors import ConfigError, Terminated, memory_line, one_line, system_line
+from pvvae.outages import OUTAGE, OutageError, naming_outages
 
 GROUPS = {
     "train": ("pipeline", "data", "train", "configs", "status", "watch", "report"),
@@ -52,7 +53,7 @@ def main(words: Sequence[str] | None = None) -> int:
             refuse_copies(os.environ)
         # A notebook sets this for its subprocesses, to a package that we may not have.
         os.environ.pop("MPLBACKEND", None)
-        with _unwinding_at_signals():
+        with _unwinding_at_signals(), naming_outages():
             status: int = arguments.command(arguments)
         plain = vars(arguments).get("json") is True  # a program may read it at a terminal too
         if status == 0 and arguments.made and sys.stdout.isatty() and not plain:
@@ -61,6 +62,9 @@ def main(words: Sequence[str] | None = None) -> int:
         return status
     except ConfigError as error:
         return _refuse(one_line(error))
+    except OutageError as error:
+        _refuse(str(error))
+        return OUTAGE
     except BrokenPipeError:  # pvvae configs | head
         os.dup2(os.open(os.devnull, os.O_WRONLY), sys.stdout.fileno())
         return 0

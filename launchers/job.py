@@ -12,7 +12,7 @@ import sys
 import threading
 import time
 from collections.abc import Mapping, Sequence
-from contextlib import nullcontext, suppress
+from contextlib import AbstractContextManager, nullcontext, suppress
 from pathlib import Path
 from types import FrameType
 from typing import Any
@@ -53,6 +53,7 @@ from pvvae.config.deepspeed_file import add_deepspeed_options, with_deepspeed_op
 from pvvae.config.overrides import write_override
 from pvvae.errors import ConfigError
 from pvvae.files import write_text
+from pvvae.outages import OUTAGE, OutageError, naming_outages
 from pvvae.run.folder import checkpoint_folders, is_finished
 from pvvae.run.processes import STOP_FILE_VARIABLE, STOPPED, lock_folder
 from pvvae.run.resume import check_same_config, is_done
@@ -60,6 +61,11 @@ from pvvae.study.spec.variations import Sweep
 
 RETRIES = 1
 """How often an attempt that saved nothing new is repeated. Ours: the same as in a study."""
+OUTAGE_RETRIES = 12
+"""The same after an outage. Ours: with their waits, these attempts outlast one of two hours."""
+MOST_RESTARTS = 100
+"""The restarts, for any reason, after which a job that cannot even count its attempts on the disk
+gives up. Ours: Slurm delays each by two minutes, and few runs meet 40 time limits."""
 GRACE = 270
 """Seconds that a run has to save after Slurm's signal, before the job is requeued anyway. The
 signal comes 300 to 360 seconds before the limit (Slurm may be early, but not late), and the rest is
@@ -84,7 +90,7 @@ def main(words: Sequence[str] | None = None) -> int:
     given = sys.argv[1:] if words is None else list(words)
     settle_accelerator()
     try:
-        with refusing_old_driver():
+        with refusing_old_driver(), naming_outages(), _noting_end():
             if given[:1] == [TASKS]:
                 return _array_task(read_array_task(Path(given[1])))
             arguments = parser.parse_intermixed_args(given)
@@ -94,6 +100,16 @@ def main(words: Sequence[str] | None = None) -> int:
             return _job(arguments.config, arguments.overrides)
     except ConfigError as error:
         return _say(str(error), MISTAKE)
+    except OutageError as error:
+        _say(str(error), OUTAGE)
+        may = int(os.environ.get("SLURM_RESTART_COUNT", 0)) < MOST_RESTARTS
+        if may and "SLURM_JOB_ID" in os.environ and not is_ended(job := current_job()):
+            return _again(None, job, OUTAGE)
+        return OUTAGE
+
+
+def _noting_end() -> AbstractContextManager[None]:
+    return noting_end(current_job()) if NOTES in os.environ else nullcontext()
 
 
 def _measure(arguments: argparse.Namespace) -> int:
@@ -171,13 +187,13 @@ def _job(path: Path, overrides: Sequence[str], task: ArrayTask | None = None) ->
         status = STOPPED
     status = 0 if is_finished(run) else status or UNFINISHED
     ended = status not in (0, MISTAKE) and is_ended(job)
-    retries = RETRIES if task is None else task.retries
+    retries = OUTAGE_RETRIES if status == OUTAGE else RETRIES if task is None else task.retries
     # A mistake was said in one line; another try would say it again.
     may = status not in (0, MISTAKE) and not ended
     failing = _failing(run) if may else ()
     again = may and (bool(failing) or _may_try(run, job, status, retries))
     if task is not None:
-        stopped = ended or (again and status == STOPPED)
+        stopped = ended or (again and status in (STOPPED, OUTAGE))
         task.note(status, seconds=time.monotonic() - began, stopped=stopped)
     return _again(run, job, status, without=failing) if again else status
 
@@ -291,7 +307,9 @@ def _launch(command: Sequence[str], stop_file: Path, more: Mapping[str, str]) ->
 
 def _may_try(run: Path, job: str, status: int, retries: int) -> bool:
     """Record this attempt, and allow another unless too many have saved nothing new."""
-    note, now = run / DESK / "ended", f"{job}: {_saved_so_far(run)}"
+    # Outages are counted apart, so that they do not use up the retry of a crash.
+    note = run / DESK / ("outages" if status == OUTAGE else "ended")
+    now = f"{job}: {_saved_so_far(run)}"
     before = note.read_text().splitlines() if note.is_file() else []
     vain = [line for line in before if line == now]
     write_text(note, "".join(f"{line}\n" for line in [*vain, now]))
@@ -307,14 +325,14 @@ def _may_try(run: Path, job: str, status: int, retries: int) -> bool:
     return False
 
 
-def _again(run: Path, job: str, status: int, *, without: Sequence[str] = ()) -> int:
+def _again(run: Path | None, job: str, status: int, *, without: Sequence[str] = ()) -> int:
     """Queue the job again, to run on other nodes than ``without``."""
     signal.signal(signal.SIGTERM, signal.SIG_IGN)  # Slurm sends it before nodes are excluded
-    with excluding(job, without, run) if without else nullcontext():
+    with excluding(job, without, run) if run and without else nullcontext():
         patiently(lambda: requeue(job))
     if without:
         _say(f"excluded {', '.join(without)}; to undo: scontrol update jobid={job} ExcNodeList=", 0)
-    _say(f"{run}: queued again as job {job}", 0)
+    _say(f"{f'{run}: ' if run else ''}queued again as job {job}", 0)
     signal.signal(signal.SIGTERM, signal.SIG_DFL)
     time.sleep(GRACE)  # Slurm ends this program meanwhile
     return status
@@ -335,5 +353,4 @@ def _say(text: str, status: int) -> int:
 
 
 if __name__ == "__main__":
-    with noting_end(current_job()) if NOTES in os.environ else nullcontext():
-        sys.exit(main())
+    sys.exit(main())

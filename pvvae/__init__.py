@@ -11,8 +11,8 @@ Begin with ``model.py``, which is the idea of the paper. The networks are in the
 - ``stored`` brings what earlier releases stored into today's form.
 - ``testing.py`` checks a user's network.
 - Single modules serve all of them, such as ``errors.py``, ``seeding.py``, ``files.py`` (atomic
-  writes), ``formats.py`` (version stamps), ``addresses.py`` (URLs), ``accelerator.py`` (CUDA) and
-  ``allocation.py`` (the GPUs and the network that a job was given).
+  writes), ``formats.py`` (version stamps), ``addresses.py`` (URLs), ``outages.py`` (waiting for
+  storage), ``accelerator.py`` (CUDA) and ``allocation.py`` (a job's GPUs and network).
 
 Those are the core, which imports none of the following:
 

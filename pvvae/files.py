@@ -1,12 +1,12 @@
 """Atomic writes: after a kill or on a full disk, the old file or the new one is there, whole.
 
-It also lists folders on disks that other machines write to, and tells a disk's kind.
+It also finds files on disks that other machines write to, or that are away for a while, and tells
+a disk's kind.
 """
 
 import errno
 import json
 import os
-import re
 import shutil
 import stat
 import tempfile
@@ -18,6 +18,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from pvvae.errors import ConfigError
+from pvvae.outages import OutageError, error_number, passing_fault, waited, waiting
 
 if TYPE_CHECKING:
     import numpy as np
@@ -32,23 +33,34 @@ REFUSALS = (
     errno.EEXIST,
     errno.EISDIR,
     errno.EFBIG,
-    errno.EIO,
-    errno.ESTALE,
 )
-"""Error numbers that mean that writing is not allowed, or no longer possible."""
+"""Error numbers that mean that writing is not allowed."""
 
 
-def write_atomic(path: Path, write: Callable[[Path], object], *, shared: bool = False) -> None:
+def write_atomic(
+    path: Path, write: Callable[[Path], object], *, shared: bool = False, repeatable: bool = False
+) -> None:
     """Let ``write`` fill a temporary file beside ``path``, then put it in place.
 
     Args:
         path: the destination, which is replaced if it exists.
         write: fills the file that it is given.
         shared: whether others may write the same file meanwhile; the last to end wins.
+        repeatable: whether ``write`` may be called again after an outage. One that consumes an
+            iterator may not.
 
     Raises:
         ConfigError: if the disk is full or not writable; ``path`` is then unchanged.
+        OutageError: if the disk stays away.
     """
+    try:
+        (waiting(_replace) if repeatable else _replace)(path, write, shared=shared)
+    except Exception as error:
+        raise_if_unwritable(error, path)
+        raise
+
+
+def _replace(path: Path, write: Callable[[Path], object], *, shared: bool) -> None:
     writer = f".{uuid.uuid4().hex}" if shared else ""
     partial = path.with_name(f".{path.name}{writer}.partial")
     try:
@@ -58,22 +70,61 @@ def write_atomic(path: Path, write: Callable[[Path], object], *, shared: bool = 
         with partial.open("rb") as file:
             os.fsync(file.fileno())
         os.replace(partial, path)
-    except BaseException as error:  # an interrupt too: nothing half-written stays behind
+    except BaseException:  # an interrupt too: nothing half-written stays behind
         with suppress(OSError):
             partial.unlink()
-        if isinstance(error, Exception):
-            raise_if_unwritable(error, path)
         raise
+
+
+def append_text(path: Path, text: str) -> None:
+    """Add to a file that only this process writes. It fails as :func:`write_atomic` does."""
+    size = size_of(path) or 0
+
+    def append() -> None:
+        with path.open("a") as file:
+            if file.tell() > size:  # an earlier attempt has written a part
+                file.truncate(size)
+            file.write(text)
+
+    try:
+        waited(append, path)
+    except OSError as error:
+        raise_if_unwritable(error, path)
+        raise
+
+
+def _status(path: Path | str) -> os.stat_result | None:
+    try:
+        return waited(lambda: os.stat(path), path)
+    except OSError, ValueError:
+        return None
+
+
+def size_of(path: Path | str) -> int | None:
+    """The size of a file; None if there is none. An outage is waited for."""
+    found = _status(path)
+    return found.st_size if found and stat.S_ISREG(found.st_mode) else None
+
+
+def is_file(path: Path | str) -> bool:
+    """Like ``Path.is_file``, which would take an outage for a missing file."""
+    return size_of(path) is not None
+
+
+def is_folder(path: Path | str) -> bool:
+    """Like ``Path.is_dir``, which would take an outage for a missing folder."""
+    found = _status(path)
+    return found is not None and stat.S_ISDIR(found.st_mode)
 
 
 def names_in(folder: Path) -> set[str]:
     """List the names in a folder, bypassing stale NFS lookups; empty if the folder is missing.
 
     A network file system (NFS) may report a file as missing for a minute after another machine
-    has written it. Listing the folder refreshes its cache.
+    has written it. Listing the folder refreshes its cache. An outage is waited for.
     """
     try:
-        return set(os.listdir(folder))
+        return set(waited(lambda: os.listdir(folder), folder))
     except OSError:
         return set()
 
@@ -137,7 +188,7 @@ def write_text(path: Path, text: str, *, shared: bool = False) -> None:
     def write(partial: Path) -> None:
         partial.write_text(text)
 
-    write_atomic(path, write, shared=shared)
+    write_atomic(path, write, shared=shared, repeatable=True)
 
 
 def write_bytes(path: Path, content: bytes) -> None:
@@ -146,7 +197,7 @@ def write_bytes(path: Path, content: bytes) -> None:
     def write(partial: Path) -> None:
         partial.write_bytes(content)
 
-    write_atomic(path, write)
+    write_atomic(path, write, repeatable=True)
 
 
 def write_json(path: Path, data: Any, *, shared: bool = False) -> None:
@@ -155,13 +206,15 @@ def write_json(path: Path, data: Any, *, shared: bool = False) -> None:
 
 
 def raise_if_unwritable(error: Exception, path: Path) -> None:
-    """Turn the error of a full or write-protected disk into one line for the user.
+    """Turn the error of a full, write-protected or absent disk into one line for the user.
 
     For any other error, do nothing.
     """
+    if fault := passing_fault(error):
+        raise OutageError.of(path, fault) from None
     if _means_full(error, path):
         what, advice = "the disk is full", "Free some space"
-    elif (number := _number(error)) in REFUSALS:
+    elif (number := error_number(error)) in REFUSALS:
         what, advice = f"cannot be written ({os.strerror(number)})", "See to that"
     else:
         return
@@ -171,18 +224,10 @@ def raise_if_unwritable(error: Exception, path: Path) -> None:
 
 
 def _means_full(error: Exception, path: Path) -> bool:
-    if _number(error) in (errno.ENOSPC, errno.EDQUOT):
+    if error_number(error) in (errno.ENOSPC, errno.EDQUOT):
         return True
     # torch.save says at which byte its file is wrong, not why.
     return isinstance(error, RuntimeError) and shutil.disk_usage(path.parent).free < NOTHING
-
-
-def _number(error: Exception) -> int:
-    """The errno of an OSError or a safetensors error; 0 if it has none."""
-    if isinstance(error, OSError):
-        return error.errno or 0
-    found = re.search(r"\(os error (\d+)\)", str(error))  # safetensors
-    return int(found[1]) if found else 0
 
 
 def write_array(path: Path, array: np.ndarray, *, shared: bool = False) -> None:
@@ -193,7 +238,7 @@ def write_array(path: Path, array: np.ndarray, *, shared: bool = False) -> None:
         with partial.open("wb") as file:  # numpy would append .npy to a name
             np.save(_Written(file.write), array)
 
-    write_atomic(path, write, shared=shared)
+    write_atomic(path, write, shared=shared, repeatable=True)
 
 
 @dataclass(frozen=True)

@@ -33,6 +33,7 @@ from pvvae.config import read_overrides
 from pvvae.config.codec import find_config
 from pvvae.config.deepspeed_file import add_deepspeed_options, with_deepspeed_option
 from pvvae.errors import ConfigError, Terminated, memory_line, one_line, system_line
+from pvvae.outages import OUTAGE, OutageError, naming_outages
 
 HEAD_START = 4.0
 """Seconds that a process waits before reporting an error that may be a duplicate or a side effect.
@@ -47,8 +48,9 @@ temporary, so a job retries after them."""
 def main(words: Sequence[str] | None = None, *, check_first: bool = False) -> int:
     """Run a stage, and return the exit status.
 
-    0 means done; 2 a user error, which one process reports in one line; 75 that the run saved and
-    stopped on request. ``check_first`` runs the checks of ``pvvae train`` here, for one process.
+    0 means done; 2 a user error, which one process reports in one line; 74 that storage stayed
+    away; 75 that the run saved and stopped on request. ``check_first`` runs the checks of
+    ``pvvae train`` here, for one process.
     """
     parser = argparse.ArgumentParser(prog="stages", description=__doc__)
     parser.add_argument("config", type=find_config, help="a YAML file that names a stage")
@@ -77,21 +79,24 @@ def main(words: Sequence[str] | None = None, *, check_first: bool = False) -> in
             recover_devices(program.environ().get(VISIBLE), program.cmdline())
         elif (launcher := deepspeed_launcher()) is not None:
             recover_remote_devices(launcher.environ().get(VISIBLE))
-        _run(
-            arguments.config,
-            with_deepspeed_option(arguments),
-            check_first=check_first,
-            listening=lambda: StageStopRequest(program=program, is_silent=is_silent).listening(),
-        )
+        with naming_outages():
+            _run(
+                arguments.config,
+                with_deepspeed_option(arguments),
+                check_first=check_first,
+                listening=lambda: StageStopRequest(
+                    program=program, is_silent=is_silent
+                ).listening(),
+            )
         status = 0
-    except (ConfigError, *UNREADABLE) as error:
+    except (ConfigError, OutageError, *UNREADABLE) as error:
         if not distributed.is_main():
             time.sleep(HEAD_START)
             print(file=sys.stderr)  # below the main process's progress bar
         line = system_line(error) if isinstance(error, OSError) else one_line(error)
         log_line(f"pvvae: {line}")
         print(f"pvvae: {line}", file=sys.stderr, flush=True)
-        status = 2
+        status = OUTAGE if isinstance(error, OutageError) else 2
     except Stopped as stopped:
         if distributed.is_main():
             print(f"pvvae: {stopped}", file=sys.stderr, flush=True)

@@ -12,7 +12,7 @@ from typing import Any
 import pytest
 import torch
 
-from pvvae import addresses
+from pvvae import addresses, outages
 from pvvae.run.processes import follow_lifeline
 from tests.support.processes import ROOT, collect_garbage_seldom, forget_power_loss
 from tests.support.tiers import Durations, unit_of
@@ -41,6 +41,7 @@ def server(shards: Path, monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> Ite
     """Gives the clips of ``shards / "train"`` to clients that wait half a second at most."""
     monkeypatch.setenv("PVVAE_CACHE", str(tmp_path / "cache"))
     monkeypatch.setattr(addresses, "PAUSES", (0.0,) * 9)
+    monkeypatch.setattr(outages, "PAUSES", (0.0,))
     monkeypatch.setattr(addresses, "SECONDS", 0.5)
     with Server(shards / "train") as found:
         threading.Thread(target=found.serve_forever, daemon=True).start()

@@ -17,6 +17,7 @@ from typing import IO
 from pvvae.accelerator import FORWARDED, given_devices
 from pvvae.errors import ConfigError
 from pvvae.launch import python_module
+from pvvae.outages import OUTAGE
 from pvvae.run.folder import is_finished
 from pvvae.run.processes import STOPPED, hold_lifeline
 from pvvae.run.progress import log_line
@@ -269,8 +270,8 @@ def start_command(
 
 
 def explain(status: int, folder: Path) -> None:
-    """Print one line about a failed stage. User errors and requested stops print their own."""
-    if status in (0, 2, STOPPED):
+    """Print one line about a failed stage. User errors, outages and stops print their own."""
+    if status in (0, 2, OUTAGE, STOPPED):
         return
     if status == UNFINISHED:
         what = "the launcher ended early, without saying why"

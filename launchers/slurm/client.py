@@ -194,13 +194,14 @@ def requeue(job: str) -> None:
     told(["scontrol", "requeue", job])
 
 
-def job_end(job: str) -> tuple[str, int]:
-    """A job's state and the signal that ended it. The state is empty if Slurm has forgotten it."""
+def job_end(job: str) -> tuple[str, int, int]:
+    """A job's state, exit status and fatal signal. The state is empty if Slurm has forgotten it."""
     known: Fields = if_known(lambda: job_fields(job), {})
     state, code = known.get("JobState", ""), known.get("ExitCode", "")
     if not state:
         state, code = next(iter(_accounted("State,ExitCode", [job])), ["", ""])
-    return state.partition(" ")[0], number_in(code.partition(":")[2]) or 0
+    status, _, number = code.partition(":")
+    return state.partition(" ")[0], number_in(status) or 0, number_in(number) or 0
 
 
 def job_states(jobs: Collection[str]) -> dict[str, str]:

@@ -15,6 +15,7 @@ from launchers.slurm.client import job_end, listed, patiently
 from pvvae.config.reading import read_json, read_text
 from pvvae.errors import ConfigError, one_line
 from pvvae.files import names_in, write_text
+from pvvae.outages import OUTAGE
 from pvvae.run.resume import is_longer
 from pvvae.study.outcomes import is_any_complete
 
@@ -125,7 +126,9 @@ def _is_record(data: Any) -> bool:
     )
 
 
-End = Literal["finished", "failed", "killed", "out of time", "forgotten"]
+End = Literal[
+    "finished", "failed", "killed", "cut off from its storage", "out of time", "forgotten"
+]
 NOTES = "PVVAE_ENDS"
 """The variable that names a folder in which each job leaves its id, unless it is killed."""
 LOST = ("NODE_FAIL", "BOOT_FAIL", "PREEMPTED")
@@ -182,11 +185,13 @@ def end_of(record: Record, notes: Path) -> End:
     """How a job that has left the queue ended, by its results, Slurm's records or its note."""
     if has_results(record):
         return "finished"
-    state, number = job_end(record["job"])
+    state, status, number = job_end(record["job"])
     if state == "TIMEOUT":
         return "out of time"
     if state in LOST or (state == "FAILED" and number):
         return "killed"
+    if state == "FAILED" and status == OUTAGE:
+        return "cut off from its storage"
     if not state and record["job"] not in names_in(notes):
         return "forgotten"
     return "finished" if state == "COMPLETED" else "failed"

@@ -35,6 +35,7 @@ from pvvae.accelerator import CHOSEN
 from pvvae.config.reading import read_object
 from pvvae.errors import ConfigError
 from pvvae.files import names_in, write_json
+from pvvae.outages import OutageError, naming_outages
 from pvvae.run.locks import lock
 from pvvae.stored.steps import upgraded
 
@@ -310,7 +311,7 @@ class _Submission:
             end = end_of(record, self._notes) if job and job not in self.queue else None
             if end == "forgotten" and "stage" not in record and self._has_started_dependents(name):
                 end = "finished"
-            lost = end in ("killed", "out of time", "forgotten")
+            lost = end not in (None, "finished", "failed")
             held_up = bool(needs & again) and not has_results(record)
             record["revivals"] = record.get("revivals", 0) + (lost and not held_up)
             if (
@@ -522,7 +523,11 @@ if __name__ == "__main__":
         if not name.startswith(("SLURM_CONF", "SLURM_CLUSTERS")):
             del os.environ[name]  # the guard's own, which the jobs that it submits would inherit
     try:
-        revive(Path(sys.argv[1]))
+        with naming_outages():
+            revive(Path(sys.argv[1]))
+    except OutageError as error:
+        print(f"pvvae: {error}", file=sys.stderr, flush=True)
+        requeue(own)
     except QueueFullError:  # other jobs have taken its successor's place, but it still has its own
         requeue(own)
     except ConfigError as error:

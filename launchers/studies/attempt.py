@@ -22,6 +22,7 @@ from pvvae.config import apply_values, decode
 from pvvae.distributed import visible_cores
 from pvvae.errors import ConfigError
 from pvvae.files import names_in, write_text
+from pvvae.outages import OUTAGE
 from pvvae.run.data_seen import value_at
 from pvvae.run.folder import is_finished, read_config
 from pvvae.run.processes import STOP_FILE_VARIABLE, STOPPED
@@ -118,7 +119,13 @@ def last_word(log: Path, status: int) -> str:
     lines = [line.strip() for line in text.splitlines()]
     lines = [line for line in lines if line and not NOISE.match(line)]
     own = [line.removeprefix("pvvae: ") for line in lines if line.startswith("pvvae: ")]
-    said = own[-1] if own and status == MISTAKE else lines[-1] if lines else "it said nothing"
+    said = (
+        own[-1]
+        if own and status in (MISTAKE, OUTAGE)
+        else lines[-1]
+        if lines
+        else "it said nothing"
+    )
     said = DIVERGED + said if status == MISTAKE and LOWER_RATE in said else said
     return f"{said[:LONGEST]} (status {status}, see {log})"
 

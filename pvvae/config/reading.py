@@ -20,6 +20,7 @@ import yaml
 from yaml.composer import Composer
 
 from pvvae.errors import ConfigError, quoted, shown
+from pvvae.outages import waiting
 
 # --- A restricted YAML loader
 
@@ -193,6 +194,7 @@ def expected_form(path: Path | str, *others: type[Exception]) -> Iterator[None]:
         ) from None
 
 
+@waiting
 def read_text(path: Path) -> str:
     """Read a UTF-8 text file.
 
@@ -336,6 +338,7 @@ def _whole(text: str) -> int:
     return int(text)
 
 
+@waiting
 def file_digest(path: Path) -> str:
     """The sha256 of a file's bytes, in hexadecimal.
 

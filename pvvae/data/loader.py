@@ -7,6 +7,7 @@ at an arbitrary point, or wait forever, and it needs shared memory that containe
 import mmap
 import os
 import pickle
+import signal
 import socket
 import threading
 import time
@@ -23,7 +24,7 @@ from typing import NamedTuple
 import numpy as np
 from numpy.typing import NDArray
 
-from pvvae import seeding
+from pvvae import outages, seeding
 from pvvae.data.mirroring import is_sided
 from pvvae.data.schedule import Bucket, FittingSamples, MicroBatchDraw, Schedule
 from pvvae.data.shards.decoding import read_clip
@@ -31,7 +32,7 @@ from pvvae.data.video.conversion import Looked, everything
 from pvvae.data.video.crops import Crop, Resize, write_moving
 from pvvae.data.video.video import VIDEO_SUFFIXES, Frames
 from pvvae.errors import ConfigError
-from pvvae.run.group_hang import HUNG
+from pvvae.outages import OutageError
 from pvvae.run.processes import end_with_parent
 from pvvae.run.progress import say_here
 from pvvae.run.signals import leave_signals_to
@@ -43,7 +44,7 @@ Note = Callable[[int], None]
 
 CHANCES = 2
 """How often a sample may crash or stall its worker before it counts as unusable. Ours: one failure
-may be a killed process or a hanging disk, but two point to the sample."""
+may be a killed process, but two point to the sample."""
 MESSAGE = 2**16  # bytes of an answer; ours: a few lines of text at most are in one
 
 
@@ -55,8 +56,8 @@ class Patience:
     """Seconds until a warning names the sample. Ours: no clip takes as long, and the user soon
     learns why a run has stalled."""
     ended: float = 120.0
-    """Seconds until its reader is killed. Ours: network disks recover from the loss of a server
-    within a minute or two."""
+    """Seconds until its reader is killed, not counting those in which it waits for storage. Ours:
+    a hundred times what a large clip takes to decode."""
 
 
 class Readers[T]:
@@ -91,9 +92,9 @@ class Readers[T]:
         self._found: dict[int, T | Exception] = {}
         self._chances: Counter[int] = Counter()
         self._named = -1
-        # For each process: the sample it reads, plus one, and since when. Not through torch: its
-        # threads do not survive a fork.
-        self._board = np.frombuffer(mmap.mmap(-1, count * 16), np.float64).reshape(count, 2)
+        # For each process: the sample it reads, plus one, since when, and whether it waits for
+        # storage. Not through torch: its threads do not survive a fork.
+        self._board = np.frombuffer(mmap.mmap(-1, count * 24), np.float64).reshape(count, 3)
         self._start()
 
     def ask(self, task: int) -> None:
@@ -107,6 +108,7 @@ class Readers[T]:
 
         Raises:
             ConfigError: if ``read`` raised one.
+            OutageError: if storage stays away.
             RuntimeError: with the traceback, if it raised anything else.
         """
         while task not in self._found:
@@ -156,15 +158,21 @@ class Readers[T]:
             own[1] = time.monotonic()  # first: a look in between must not find an old time
             own[0] = sample + 1
 
+        def note_storage(is_waiting: bool) -> None:
+            own[1] = time.monotonic()
+            own[2] = is_waiting
+
+        outages.observers[:] = [note_storage]
         while message := tasks.recv(MESSAGE):
             task = int(message)
             found: T | Exception
             try:
                 found = self._read(task, note)
             except ConfigError as error:
-                found = error
-            except Exception:
-                found = RuntimeError(f"a reader failed:\n{traceback.format_exc()}"[: MESSAGE // 4])
+                found = outages.outage_behind(error) or error
+            except Exception as error:
+                failed = f"a reader failed:\n{traceback.format_exc()}"[: MESSAGE // 4]
+                found = outages.outage_behind(error) or RuntimeError(failed)
             own[0] = 0
             answers.send(pickle.dumps((task, found)))
 
@@ -188,8 +196,13 @@ class Readers[T]:
             self._replace(dead, f"ended the process that read it (status {', '.join(codes)})")
             return
         now = time.monotonic()
-        waits = {i: now - since for i, (sample, since) in enumerate(self._board) if sample}
+        waits = {i: now - since for i, (sample, since, _) in enumerate(self._board) if sample}
         late = [i for i, seconds in waits.items() if seconds > self._patience.ended]
+        for i in [i for i in late if self._board[i, 2]]:
+            late.remove(i)  # a disk that hangs is not the sample's fault
+            if waits[i] > outages.patience():
+                name = self._name(int(self._board[i, 0]) - 1)
+                raise OutageError.of(name, f"no answer for {waits[i]:.0f} seconds")
         if late:
             self._replace(late, f"could not be read in {self._patience.ended:g} seconds")
             return
@@ -213,12 +226,14 @@ class Readers[T]:
 
     def _replace(self, guilty: list[int], what: str) -> None:
         """Start all processes anew, with the tasks that are not done."""
-        for sample in {int(self._board[i, 0]) - 1 for i in guilty}:
+        for sample, i in {int(self._board[i, 0]) - 1: i for i in guilty}.items():
             if sample < 0:  # it ended between two samples
                 say_here(f"a process that reads data ended; another takes its place ({what})")
                 continue
             self._chances[sample] += 1
             again = self._chances[sample] < CHANCES
+            if not again and self._processes[i].exitcode == -signal.SIGBUS:
+                raise OutageError.of(self._name(sample), "a mapped file could not be read")
             say_here(f"{self._name(sample)} {what}; {'once more' if again else 'it is left out'}")
             if not again:
                 self._avoided[sample] = what
@@ -294,7 +309,7 @@ class OwnReads:
                 f"{self._name(sample)} could not be read in {seconds:.0f} seconds, so the run was "
                 "stopped; run the same command again to continue"
             )
-            self._leave(HUNG)
+            self._leave(outages.OUTAGE)
         elif now is not self._said:
             self._said = now
             say_here(f"waiting for data: {self._name(sample)} is being read for {seconds:.0f} s")

@@ -12,6 +12,7 @@ from pvvae.data.held_out import FixedClips, HeldOutClip
 from pvvae.data.loader import NOTHING, OWN, Note, OwnReads, Patience, Readers
 from pvvae.data.video.video import Frames
 from pvvae.errors import ConfigError
+from pvvae.outages import naming_outages
 
 AHEAD = 4
 """Clips that are prefetched for each worker. Ours: those of a batch are needed at once."""
@@ -73,7 +74,8 @@ def look_ahead[T](
 
 def _attempt[T](find: Callable[[], T]) -> T | ConfigError:
     try:
-        return find()
+        with naming_outages():
+            return find()
     except ConfigError as error:
         return error
 

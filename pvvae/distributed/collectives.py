@@ -11,6 +11,7 @@ from itertools import count
 from typing import TYPE_CHECKING, Any, NoReturn
 
 from pvvae.errors import ConfigError
+from pvvae.outages import OutageError, outage_behind
 
 if TYPE_CHECKING:
     import torch
@@ -89,21 +90,22 @@ def from_main[T](make: Callable[[], T]) -> T:
 
     Raises:
         ConfigError: from ``make``. Every process raises it, or the others would wait forever.
+        OutageError: likewise.
     """
     made: T | None = None
-    problem: str | None = None
+    problem: Exception | None = None
     if is_main():
         try:
             made = make()
-        except ConfigError as error:
-            problem = str(error)
+        except (ConfigError, OutageError) as error:
+            problem = outage_behind(error) or ConfigError(str(error))
     found: list[Any] = [made, problem]
     if (group := _group()) and world_size() > 1:
         # An all-gather would hold the largest object once for each process, on every device.
         group.broadcast_object_list(found, src=0)
         barrier()  # unlike an all-gather, a broadcast does not wait for its receivers
     if found[1] is not None:
-        raise ConfigError(found[1])
+        raise found[1]
     return found[0]  # type: ignore[no-any-return]
 
 

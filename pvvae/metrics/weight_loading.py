@@ -35,6 +35,7 @@ from pvvae.errors import ConfigError, said_of
 from pvvae.files import apply_umask, write_bytes
 from pvvae.metrics.torchscript import script_tensors
 from pvvae.metrics.weight_catalog import Download, Release, WeightFile, default_cache
+from pvvae.outages import UnavailableError
 from pvvae.run.progress import Bar, say
 
 # --- A restricted unpickler, with which no file can run code
@@ -131,6 +132,7 @@ def download(
         ConfigError: with the reason for each address, if none works.
     """
     problems = ["PVVAE_OFFLINE is set"] if is_offline() else []
+    busy: Exception | None = None  # a command that ends for it reports an outage
     for release in () if problems else releases:
         # Some cluster file systems lock within a node only, so each node has its own file.
         path = cache / f".partial-{socket.gethostname()}-{release.file}"
@@ -142,13 +144,14 @@ def download(
                 verify(path)
                 return path.replace(cache / release.file)
             except (OSError, ValueError) as error:
+                busy = error if isinstance(error, UnavailableError) else busy
                 reason = str(error).removeprefix(f"{path}: ").removeprefix(f"{url}: ")
                 problems.append(f"{url}: {reason}")
             finally:
                 path.unlink(missing_ok=True)
     raise ConfigError(
         f"{name}: cannot download the weights to {cache} ({'; '.join(problems)}){REMEDY}"
-    )
+    ) from busy
 
 
 def _may_pass(error: BaseException) -> bool:

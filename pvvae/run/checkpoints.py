@@ -23,7 +23,8 @@ from pvvae import distributed, formats
 from pvvae.config.reading import file_digest, read_object
 from pvvae.distributed.collectives import alive
 from pvvae.errors import ConfigError
-from pvvae.files import names_in, raise_if_unwritable
+from pvvae.files import is_folder, names_in, raise_if_unwritable, size_of
+from pvvae.outages import OutageError, given_up, passing_fault, waited, waiting
 from pvvae.run.completeness import MANIFEST, missing_part
 from pvvae.run.folder import ABANDONED, checkpoint_folders, step_of_folder
 from pvvae.run.readers import is_needed
@@ -42,6 +43,7 @@ def read_manifest(path: Path) -> dict[str, Any] | None:
     return manifest if _is_manifest(manifest) else None
 
 
+@waiting
 def write_manifest(path: Path, manifest: dict[str, Any]) -> None:
     """Write the manifest of the checkpoint ``path``, and flush it to disk."""
     with (path / MANIFEST).open("w") as file:
@@ -66,9 +68,9 @@ def damage(path: Path) -> str | None:
         return f"its {MANIFEST} is of step {manifest['step']}"
     for name, (size, digest) in manifest["files"].items():
         part = path / name
-        if not part.is_file():
+        if (found := size_of(part)) is None:
             return f"{name} is missing"
-        if part.stat().st_size != size or file_digest(part) != digest:
+        if found != size or file_digest(part) != digest:
             return f"{name} is not what was written"
         alive()
     return None
@@ -200,9 +202,8 @@ class Writer:
 
     def _make(self, step: int) -> None:
         """Create an empty temporary folder, and remove any that killed runs have left."""
-        _remove_leftovers(self._folder)
         with _reporting_disk_errors(self._partial(step)):
-            (self._partial(step) / LISTS).mkdir(parents=True)
+            _make_lists(self._partial(step))
 
     def check(self) -> None:
         """Raise the error of the writing thread, if it has had one.
@@ -230,9 +231,10 @@ class Writer:
     def _write(
         self, partial: Path, write: Write, step: int, facts: dict[str, Any], fallback: int
     ) -> None:
+        given_up.set(self._given_up)
         try:
             with _reporting_disk_errors(partial):
-                files = {str(p.relative_to(partial)): description(p) for p in write(partial)}
+                files = _write_files(partial, write)
                 _write_list(partial / LISTS / f"{self._rank}.json", files)
                 if self._rank == 0:
                     self._collect(partial, step, facts)
@@ -243,7 +245,7 @@ class Writer:
     def _collect(self, partial: Path, step: int, facts: dict[str, Any]) -> None:
         lists = [partial / LISTS / f"{rank}.json" for rank in range(facts["processes"])]
         while not {path.name for path in lists} <= names_in(partial / LISTS):
-            if not partial.exists() or self._given_up.wait(LOOK_EVERY):
+            if not is_folder(partial) or self._given_up.wait(LOOK_EVERY):
                 return  # another process could not write, and says so
         _complete(partial, step, facts, lists)
 
@@ -332,7 +334,7 @@ def at_step(folder: Path, step: int) -> Checkpoint:
         ConfigError: if there is none, or it is damaged; the message names those that exist.
     """
     path = folder / f"step_{step:08d}"
-    problem = damage(path) if path.is_dir() else "it does not exist"
+    problem = damage(path) if is_folder(path) else "it does not exist"
     found = None if problem else _read(path)
     if found is None:
         steps = ", ".join(str(step_of_folder(p)) for p in checkpoint_folders(folder))
@@ -345,6 +347,8 @@ def _reporting_disk_errors(partial: Path) -> Iterator[None]:
     """Turn the error of a full or read-only disk into one line, and free the partial checkpoint."""
     try:
         yield
+    except OutageError:
+        raise  # the other processes would take a removed folder for the sign of a full disk
     except Exception as error:
         # Another process that met a full disk has removed the folder from under this one.
         removed = not partial.exists() and partial.parent.is_dir()
@@ -367,11 +371,37 @@ def _reporting_disk_errors(partial: Path) -> Iterator[None]:
 
 def _remove_leftovers(folder: Path) -> None:
     """Remove what killed runs have left half written or half removed."""
-    for path in folder.glob(".step_*"):
-        if UNFINISHED.fullmatch(path.name):
-            shutil.rmtree(path, ignore_errors=True)
+    for name in filter(UNFINISHED.fullmatch, names_in(folder)):
+        _delete(folder / name)
 
 
+def _delete(folder: Path) -> None:
+    """Delete what can be deleted of a folder. An outage is waited for."""
+
+    def failed(_function: object, _path: str, error: BaseException) -> None:
+        if passing_fault(error):
+            raise error
+
+    waited(lambda: shutil.rmtree(folder, onexc=failed), folder)
+
+
+@waiting
+def _make_lists(partial: Path) -> None:
+    _remove_leftovers(partial.parent)
+    (partial / LISTS).mkdir(parents=True)
+
+
+@waiting
+def _write_files(partial: Path, write: Write) -> dict[str, list[Any]]:
+    """Write and describe this process's files.
+
+    After a failed flush they are all written again, since a second flush would succeed although the
+    kernel has dropped their data.
+    """
+    return {str(path.relative_to(partial)): description(path) for path in write(partial)}
+
+
+@waiting
 def _write_list(path: Path, files: dict[str, Any]) -> None:
     """Write this process's list of files, for the main process to collect.
 
@@ -385,20 +415,27 @@ def _write_list(path: Path, files: dict[str, Any]) -> None:
 
 def _complete(partial: Path, step: int, facts: dict[str, Any], lists: list[Path]) -> None:
     """Merge all processes' lists into the manifest, and give the checkpoint its final name."""
-    files = {name: d for path in lists for name, d in json.loads(path.read_text()).items()}
-    shutil.rmtree(partial / LISTS)
+    files = {name: d for path in lists for name, d in read_object(path).items()}
+    _delete(partial / LISTS)
     write_manifest(partial, {"step": step, "facts": facts, "files": files})
     target = partial.parent / f"step_{step:08d}"
-    if target.exists():  # written before a resume from an older one
+    if is_folder(target):  # written before a resume from an older one
         _remove(target)
-    os.replace(partial, target)
+    _rename(partial, target)
+
+
+@waiting
+def _rename(folder: Path, target: Path) -> None:
+    # A server may have renamed it although its answer was lost.
+    if is_folder(folder) or not is_folder(target):
+        os.replace(folder, target)
 
 
 def _remove(folder: Path) -> None:
     """Hide a checkpoint and then delete it, so that a half-deleted one is never taken for whole."""
     doomed = folder.with_name(f".{folder.name}.removed")
-    os.replace(folder, doomed)
-    shutil.rmtree(doomed, ignore_errors=True)
+    _rename(folder, doomed)
+    _delete(doomed)
 
 
 def _read(path: Path) -> Checkpoint | None:

@@ -10,6 +10,8 @@ from typing import Any
 from pvvae import formats
 from pvvae.addresses import is_remote, read_address
 from pvvae.errors import ConfigError
+from pvvae.files import is_file
+from pvvae.outages import waiting
 from pvvae.run.declarations import INDEXED, declared_inputs
 
 LATENTS = "latents"
@@ -41,11 +43,12 @@ def index_digest(shards: Path | str) -> str | None:
         return _digest(BytesIO(_index_at(str(shards).rstrip("/"))))
     for name in INDEXES:
         path = Path(shards) / name
-        if path.is_file():
+        if is_file(path):
             return digest_of_index(path)
     return None
 
 
+@waiting
 def digest_of_index(path: Path) -> str:
     """:func:`index_digest` of one file."""
     with path.open("rb") as file:

@@ -1,6 +1,7 @@
 """Reading run folders: config, progress, metrics. Imports nothing heavy."""
 
 import json
+import os
 import re
 from collections.abc import Callable, Mapping
 from contextlib import suppress
@@ -10,7 +11,8 @@ from typing import Any
 
 from pvvae.config.reading import expected_form, parse_json, read_object, read_text, read_yaml_text
 from pvvae.errors import ConfigError, quoted
-from pvvae.files import find_below
+from pvvae.files import find_below, is_file, is_folder, names_in
+from pvvae.outages import waited
 from pvvae.run.completeness import CHECKPOINT, FINISHED, lost_file
 from pvvae.run.declarations import read_provenance
 from pvvae.run.fingerprints import INPUTS
@@ -45,8 +47,8 @@ STAGE = re.compile(rb"^stage:", re.MULTILINE)
 
 def checkpoint_folders(folder: Path) -> list[Path]:
     """The checkpoints in a ``checkpoints/`` folder, oldest first."""
-    found = (p for p in folder.glob("step_*") if CHECKPOINT.fullmatch(p.name))
-    return sorted(path for path in found if path.is_dir())
+    found = (folder / name for name in names_in(folder) if CHECKPOINT.fullmatch(name))
+    return sorted(filter(is_folder, found))
 
 
 def abandoned_folders(folder: Path) -> list[Path]:
@@ -67,12 +69,12 @@ def newest_step(run: Path) -> int:
 
 def is_finished(folder: Path) -> bool:
     """Whether ``folder`` holds a finished run that has no lost files to regenerate."""
-    return (folder / FINISHED).exists() and lost_file(folder) is None
+    return is_file(folder / FINISHED) and lost_file(folder) is None
 
 
 def is_run(folder: Path) -> bool:
     """Whether ``folder`` is one that a stage has made."""
-    return (folder / "config.yaml").is_file()
+    return is_file(folder / "config.yaml")
 
 
 def run_of(path: Path) -> Path:
@@ -92,7 +94,7 @@ def read_config(folder: Path, *, as_written: bool = False) -> dict[str, Any]:
         ConfigError: if ``folder`` is no run folder, or its config is damaged.
     """
     path = folder / "config.yaml"
-    if not path.is_file():
+    if not is_file(path):
         if str(folder).startswith(("box:", "hub:")):
             raise ConfigError(
                 f"{folder}: names weights, but a run folder is needed here; set `init: {folder}` "
@@ -129,7 +131,7 @@ def read_metrics(folder: Path, kind: str | None = None) -> list[dict[str, Any]]:
         ConfigError: for any other malformed line; the message has its number.
     """
     path = folder / "metrics.jsonl"
-    if not path.exists():
+    if not is_file(path):
         return []
     texts = read_text(path).split("\n")
     lines = [
@@ -177,7 +179,7 @@ def step_of(line: str) -> int | None:
 
 def lines_until(path: Path, step: int) -> str:
     """The text of a run's log up to ``step``, without the line ``best``, which ends a run."""
-    lines = path.read_text().splitlines(keepends=True)
+    lines = read_text(path).splitlines(keepends=True)
     kept = [line for line in lines if (at := step_of(line)) is not None and at <= step]
     return "".join(line for line in kept if BEST not in line)
 
@@ -186,7 +188,8 @@ def is_begun(folder: Path) -> bool:
     """Whether the folder holds a run that has written more than its initial files."""
     if not is_run(folder):
         return False
-    return any(p.name not in BEGUN and not p.name.startswith(".") for p in folder.iterdir())
+    names = waited(lambda: os.listdir(folder), folder)
+    return any(name not in BEGUN and not name.startswith(".") for name in names)
 
 
 def runs_below(folder: Path) -> list[Path]:

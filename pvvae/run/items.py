@@ -192,7 +192,7 @@ class ItemResults:
         held = {name: value.contiguous().cpu() for name, value in row.items()}
         if self._remember:
             self._mine[index] = held
-        write_atomic(self._path(index), partial(save_file, dict(held)))
+        write_atomic(self._path(index), partial(save_file, dict(held)), repeatable=True)
 
     def row(self, index: int) -> ItemRow:
         """One clip's row, from the disk."""

@@ -15,6 +15,7 @@ from typing import IO
 
 from pvvae import distributed
 from pvvae.errors import ConfigError
+from pvvae.outages import waiting
 from pvvae.run.locks import lock, unlock
 
 LIFELINE_VARIABLE = "PVVAE_LIFELINE"
@@ -72,6 +73,7 @@ def end_with_parent() -> None:
     threading.Thread(target=watch, name="parent", daemon=True).start()
 
 
+@waiting
 def lock_folder(folder: Path, *, patience: float = PATIENCE) -> IO[str]:
     """Lock ``folder`` for this process until the returned file is closed or the process ends.
 

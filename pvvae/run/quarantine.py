@@ -10,8 +10,9 @@ from pathlib import Path
 from typing import cast
 
 from pvvae import distributed
+from pvvae.config.reading import read_text
 from pvvae.errors import ConfigError, one_line
-from pvvae.files import raise_if_unwritable
+from pvvae.files import append_text, is_file
 from pvvae.run.folder import QUARANTINE, step_of
 from pvvae.run.progress import say_here
 
@@ -120,12 +121,7 @@ class Quarantine:
             if (clip.shard, clip.key) not in self._known:
                 self._known.add((clip.shard, clip.key))
                 lines.append(json.dumps({"step": step, **asdict(clip)}) + "\n")
-        try:
-            with path.open("a") as file:
-                file.write("".join(lines))
-        except OSError as error:
-            raise_if_unwritable(error, path)
-            raise
+        append_text(path, "".join(lines))
         most = self._allowed(share)
         if len(self._known) > most:
             raise ConfigError(
@@ -136,7 +132,7 @@ class Quarantine:
 
 
 def _read(path: Path) -> list[dict[str, str]]:
-    if not path.exists():
+    if not is_file(path):
         return []
-    lines = path.read_text().splitlines()
+    lines = read_text(path).splitlines()
     return [json.loads(line) for line in lines if step_of(line) is not None]

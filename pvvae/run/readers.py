@@ -6,6 +6,7 @@ leaves a note beside the runs that it reads. A note names its input by content. 
 when that input is moved aside, and lapses when its reader is deleted or made from other inputs.
 """
 
+import fnmatch
 import os
 from collections.abc import Iterable, Iterator
 from contextlib import suppress
@@ -14,7 +15,7 @@ from pathlib import Path
 from pvvae import formats
 from pvvae.config.reading import read_object
 from pvvae.errors import ConfigError
-from pvvae.files import write_json
+from pvvae.files import names_in, write_json
 from pvvae.run.completeness import MANIFEST
 from pvvae.run.declarations import interface_of, read_provenance
 from pvvae.run.fingerprints import (
@@ -83,7 +84,9 @@ def _notes_of(path: Path) -> Path:
 def readers_of(path: Path) -> list[Path]:
     """The runs, replaced ones too, that were made from a checkpoint or a run of latents."""
     folder, found = _notes_of(path), []
-    for file in sorted(folder.glob(f"{content_of(path)}-*.json")) if folder.is_dir() else ():
+    names = names_in(folder)
+    for name in sorted(fnmatch.filter(names, f"{content_of(path)}-*.json")) if names else ():
+        file = folder / name
         with suppress(ConfigError, OSError, LookupError, TypeError):
             note = formats.check(read_object(file), file)
             for place in (Path(os.path.normpath(folder / one)) for one in note["reader"]):

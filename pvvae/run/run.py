@@ -30,7 +30,7 @@ from pvvae import config as codec
 from pvvae import distributed, formats
 from pvvae.config.layers import ORIGINS, with_origins
 from pvvae.errors import without_passwords
-from pvvae.files import raise_if_unwritable, write_json, write_text
+from pvvae.files import append_text, is_file, write_json, write_text
 from pvvae.run.code import imported_files, name_in_arch
 from pvvae.run.completeness import FINISHED, lost_file, record_results
 from pvvae.run.data_seen import DATA_SEEN, data_named, data_seen, index_digest
@@ -304,13 +304,7 @@ class Run:
         if not distributed.is_main():
             return
         line = {"step": step, "kind": kind, **values, "times": times}
-        path = self.folder / "metrics.jsonl"
-        try:
-            with path.open("a") as file:
-                file.write(json.dumps(line) + "\n")
-        except OSError as error:
-            raise_if_unwritable(error, path)
-            raise
+        append_text(self.folder / "metrics.jsonl", json.dumps(line) + "\n")
         assert self._tracker is not None
         self._tracker.log(
             step, {f"{kind}/{name}": value for name, value in (values | times).items()}
@@ -324,7 +318,7 @@ class Run:
     def rewind(self, step: int) -> None:
         """Delete the metrics and unusable clips after ``step``, since those steps are repeated."""
         for path in (self.folder / "metrics.jsonl", self.folder / QUARANTINE):
-            if distributed.is_main() and path.exists():
+            if distributed.is_main() and is_file(path):
                 write_text(path, lines_until(path, step))
 
     def write_metrics(self, lines: list[dict[str, Any]]) -> None:

@@ -10,6 +10,9 @@ from launchers import job
 from launchers.doctor import devices
 from launchers.doctor.examine import data
 from launchers.slurm import client, nodes
+from launchers.slurm.queue import end_of
+from pvvae import outages
+from tests.support.network_disk import Outages
 
 OUTGOING = 32_768
 """First port that Linux gives to connections that begin here."""
@@ -115,3 +118,49 @@ def test_a_node_that_is_told_to_end_waits_for_its_launcher_and_is_not_blamed(
     variables = {"PVVAE_FAILED": str(failed), "SLURMD_NODENAME": "n1", "PATH": "/usr/bin:/bin"}
     assert subprocess.call(["bash", "-c", nodes.LAUNCH, launcher], env=variables) == 3
     assert failed.read_text() == recorded
+
+
+@pytest.fixture
+def batch(tmp_path, monkeypatch):
+    """The batch half of job 1, whose stage is the mock ``_launch``."""
+    monkeypatch.setenv("SLURM_JOB_ID", "1")
+    monkeypatch.setenv(outages.SECONDS_VARIABLE, "0")
+    with mock.patch.multiple(
+        job,
+        job_nodes=lambda: ["n1"],
+        _checked_run=lambda *_, **__: (tmp_path, {}),
+        examine_nodes=lambda *_: {},
+        _launch=mock.DEFAULT,
+        is_ended=lambda _: False,
+        requeue=mock.DEFAULT,
+        signal=mock.DEFAULT,
+        GRACE=0,
+    ) as mocks:
+        yield mocks
+
+
+def test_a_lasting_outage_requeues_many_times_and_leaves_the_retry_of_a_crash(batch):
+    batch["_launch"].side_effect = [outages.OUTAGE] * (job.OUTAGE_RETRIES + 1) + [1, 1]
+    for _ in range(job.OUTAGE_RETRIES + 1):
+        assert job.main(["config.yaml"]) == outages.OUTAGE
+    assert batch["requeue"].call_count == job.OUTAGE_RETRIES
+    assert [job.main(["config.yaml"]) for _ in range(2)] == [1, 1]
+    assert batch["requeue"].call_count == job.OUTAGE_RETRIES + 1
+
+
+@pytest.mark.parametrize(("restarts", "requeued"), [(0, 1), (job.MOST_RESTARTS, 0)])
+def test_a_job_that_starts_during_an_outage_requeues(
+    restarts, requeued, batch, tmp_path, monkeypatch
+):
+    monkeypatch.setenv("SLURM_RESTART_COUNT", str(restarts))
+    Outages(monkeypatch).fails = lambda call, path: path.startswith(str(tmp_path))
+    assert job.main(["config.yaml"]) == outages.OUTAGE
+    assert (batch["requeue"].call_count, batch["_launch"].call_count) == (requeued, 0)
+
+
+@pytest.mark.parametrize(("code", "is_lost"), [("74:0", True), ("2:0", False)])
+def test_the_guard_takes_a_command_that_met_an_outage_for_lost(
+    code, is_lost, tmp_path, monkeypatch
+):
+    monkeypatch.setattr(client, "job_fields", lambda _: {"JobState": "FAILED", "ExitCode": code})
+    assert (end_of({"job": "1"}, tmp_path) != "failed") == is_lost

@@ -20,6 +20,7 @@ from pvvae import distributed
 from pvvae.config.reading import expected_form, read_object
 from pvvae.errors import ConfigError, shown
 from pvvae.files import write_json
+from pvvae.outages import waiting
 from pvvae.run.folder import is_begun, is_run, read_config
 from pvvae.run.trust import check_stored_vae
 
@@ -68,6 +69,7 @@ def _check_numbers(name: str, values: Any, channels: int, *, least: float) -> No
             raise ValueError(f"{name}: {shown(value)} among its numbers")
 
 
+@waiting
 def open_shard(path: Path) -> tuple[Any, Tensor, tuple[int, ...]]:
     """A shard, its labels (N,), and the shape (c, t, h, w) of its moments.
 

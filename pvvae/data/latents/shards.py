@@ -4,7 +4,6 @@ Moments, not samples: a denoiser sees a fresh sample of each clip every epoch. W
 extract_latents, read by latte and generate.
 """
 
-import os
 from collections import OrderedDict
 from collections.abc import Sequence
 from dataclasses import dataclass
@@ -27,7 +26,7 @@ from pvvae.data.latents.metadata import STATISTICS, ChannelStatistics, LatentSca
 from pvvae.data.shards.index import ShardIndex
 from pvvae.data.validation_clips import clip_id
 from pvvae.errors import ConfigError, shown
-from pvvae.files import write_atomic, write_json
+from pvvae.files import names_in, write_atomic, write_json
 from pvvae.run.progress import say
 
 INDEX = "index.safetensors"
@@ -77,7 +76,7 @@ def write_shard(
     tensors |= {"label": labels.long().cpu()}
     if clips is not None:
         tensors["clip"] = torch.tensor(clips, dtype=torch.int64)
-    write_atomic(path, lambda partial: save_file(tensors, partial, metadata=sums))
+    write_atomic(path, lambda partial: save_file(tensors, partial, metadata=sums), repeatable=True)
 
 
 def channel_statistics(folder: Path) -> ChannelStatistics:
@@ -141,7 +140,7 @@ def write_index(folder: Path, labels: Sequence[Tensor], *, shape: Sequence[int])
         ConfigError: if the disk is full.
     """
     index = {"label": torch.cat(list(labels)), "ends": _ends(labels), "shape": torch.tensor(shape)}
-    write_atomic(folder / INDEX, partial(save_file, index))
+    write_atomic(folder / INDEX, partial(save_file, index), repeatable=True)
 
 
 def _look(paths: Sequence[Path]) -> tuple[list[Tensor], tuple[int, ...]]:
@@ -231,7 +230,7 @@ class LatentDataset(LatentScale):
 
     def missing(self) -> int:
         """The number of shard files that are missing."""
-        return self.shards - len(filter_names(os.listdir(self.folder), NUMBERED))
+        return self.shards - len(filter_names(names_in(self.folder), NUMBERED))
 
     def clip_ids(self) -> NDArray[np.int64]:
         """The ``clip_id`` of each latent.
@@ -314,7 +313,7 @@ def _dtype(path: Path) -> str:
 
 def _shards(folder: Path) -> list[Path]:
     """All shards in the order of their numbers, which is not that of their names."""
-    there = set(folder.glob(NUMBERED))
+    there = {folder / name for name in filter_names(names_in(folder), NUMBERED)}
     if not there:
         raise ConfigError(f"{folder}: no latents there; run stage extract_latents first")
     paths = [shard_path(folder, number) for number in range(len(there))]

@@ -14,7 +14,7 @@ import numpy as np
 from pvvae.config.reading import file_digest
 from pvvae.data.prepare.cutting import too_short
 from pvvae.data.prepare.settings import PackSettings
-from pvvae.data.prepare.sources import Check, Source, reason_of
+from pvvae.data.prepare.sources import Check, Source, read_for_sure, reason_of
 from pvvae.data.prepare.workers import work_off
 from pvvae.data.shards.tars import Extent, digest_of_ends, read_extent
 from pvvae.data.video.clip_files import read_array
@@ -24,6 +24,7 @@ from pvvae.data.video.seeking import EVEN, uneven_times
 from pvvae.data.video.timeline import read_listing
 from pvvae.data.video.video import probe
 from pvvae.errors import ConfigError
+from pvvae.outages import waited
 from pvvae.run.progress import tracked
 
 # --- Content keys and exact duplicates
@@ -150,24 +151,28 @@ def read_job(
 
 
 def _header(source: Source, settings: PackSettings, check: Check) -> Header:
+    read = partial(read_for_sure, source, partial(_read_header, source, settings, check))
     try:
-        if source.is_image:
-            size = check_image(source.file(), name=str(source.path))
-            return Header(source, _key(source), 1, 1, size=size)
-        if settings.store == "file" and source.is_folder:
-            raise ConfigError("is a folder of frames, not a file; use --store frames or video")
-        if check == "headers" and source.is_video_file:
-            source = replace(source, listing=read_listing(source.file(), name=str(source.path)))
-        known = _probe(source)
-        if source.seconds is not None:
-            source = _in_frames(source, source.seconds, known)
-        elif source.may_be_cut and source.stop is not None:
-            beyond = BEYOND * known.fps
-            if _is_trimmed(known.frames, source.start, source.stop, beyond=beyond):
-                source = replace(source, start=0, stop=None)
+        return waited(read, source.path)
     except (ConfigError, OSError) as error:
-        reason = reason_of(error, source)
-        return Header(replace(source, seconds=None), _key(source), 0, 0, reason)
+        return Header(replace(source, seconds=None), _key(source), 0, 0, reason_of(error, source))
+
+
+def _read_header(source: Source, settings: PackSettings, check: Check) -> Header:
+    if source.is_image:
+        size = check_image(source.file(), name=str(source.path))
+        return Header(source, _key(source), 1, 1, size=size)
+    if settings.store == "file" and source.is_folder:
+        raise ConfigError("is a folder of frames, not a file; use --store frames or video")
+    if check == "headers" and source.is_video_file:
+        source = replace(source, listing=read_listing(source.file(), name=str(source.path)))
+    known = _probe(source)
+    if source.seconds is not None:
+        source = _in_frames(source, source.seconds, known)
+    elif source.may_be_cut and source.stop is not None:
+        beyond = BEYOND * known.fps
+        if _is_trimmed(known.frames, source.start, source.stop, beyond=beyond):
+            source = replace(source, start=0, stop=None)
     stop = known.frames if source.stop is None else min(source.stop, known.frames)
     frames = max(stop - source.start, 0)
     span = settings.reach(known.fps)

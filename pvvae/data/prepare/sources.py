@@ -4,6 +4,7 @@ import os
 import re
 from collections import Counter, deque
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from itertools import islice
 from pathlib import Path
@@ -11,6 +12,7 @@ from typing import Literal, NamedTuple
 
 import numpy as np
 
+from pvvae.config.reading import file_digest
 from pvvae.data.file_names import is_hidden, printable
 from pvvae.data.shards.tars import Extent, read_extent
 from pvvae.data.tables.text import distinct
@@ -26,6 +28,7 @@ from pvvae.data.video.images import (
 from pvvae.data.video.timeline import Listing
 from pvvae.data.video.video import VIDEO_SUFFIXES, Frames, iterate_wanted
 from pvvae.errors import ConfigError
+from pvvae.outages import passing_fault
 from pvvae.run.progress import tracked
 
 # --- Walking a folder
@@ -98,6 +101,12 @@ def walk(folder: Path, passed_over: Counter[str] | None = None) -> Iterator[Path
     counts = Counter[str]() if passed_over is None else passed_over
     seen: set[Path] = set()
     tops = deque([folder])
+
+    def pass_over(error: OSError) -> None:
+        if passing_fault(error):
+            raise error
+        counts[CLOSED] += 1
+
     while tops:
         top = tops.popleft()
         target = top.resolve()
@@ -106,7 +115,7 @@ def walk(folder: Path, passed_over: Counter[str] | None = None) -> Iterator[Path
         ):
             counts[LINKED] += 1
             continue
-        for where, folders, files in os.walk(top, onerror=lambda _: counts.update([CLOSED])):
+        for where, folders, files in os.walk(top, onerror=pass_over):
             here = Path(where)
             if (real := target / here.relative_to(top)) in seen:  # os.walk itself enters no link
                 counts[LINKED] += 1
@@ -410,6 +419,22 @@ def _without_other_arrays(paths: Sequence[Path], passed_over: Counter[str]) -> S
     passed_over.update(f"{NPY} beside a video of the same name" for _ in twins)
     passed_over.update(f"{NPY} other than uint8 (T, H, W, 3)" for _ in others)
     return [path for path in paths if path not in twins and path not in others]
+
+
+def read_for_sure[T](source: Source, read: Callable[[], T]) -> T:
+    """Call ``read``, and after a ConfigError once more, as soon as the source's bytes can be read.
+
+    FFmpeg reports a disk's fault as damage, for which a sound video would be left out for good.
+
+    Raises:
+        OutageError: if the disk stays away.
+    """
+    with suppress(ConfigError):
+        return read()
+    if source.is_video_file and source.member is None:
+        with suppress(OSError):
+            file_digest(source.path)
+    return read()
 
 
 def reason_of(error: ConfigError | OSError, source: Source) -> str:

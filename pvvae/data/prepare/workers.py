@@ -9,6 +9,7 @@ from multiprocessing import connection, get_context
 from typing import Any
 
 from pvvae.errors import ConfigError
+from pvvae.outages import outage_behind
 from pvvae.run.processes import end_with_parent
 
 type WorkUnit[J, R] = Callable[[J, Callable[[int], None]], R]
@@ -111,5 +112,5 @@ def _serve(pipe: Any, work: WorkUnit[Any, Any]) -> None:
         except Exception as error:
             if not isinstance(error, ConfigError | OSError):
                 error.add_note(traceback.format_exc())  # where it was is lost on the way
-            answer = "failed", error
+            answer = "failed", outage_behind(error) or error
         pipe.send(answer)

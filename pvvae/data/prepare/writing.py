@@ -7,6 +7,7 @@ import tarfile
 from collections import Counter
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
+from functools import partial
 from pathlib import Path
 from typing import IO, NamedTuple
 
@@ -15,7 +16,7 @@ from pvvae.data.prepare.cutting import Cutting, Stored, stored
 from pvvae.data.prepare.duplicates import ends_and_middle
 from pvvae.data.prepare.records import ClipPlace, SourceRecord, Unit, read_units, unit_lines
 from pvvae.data.prepare.settings import PackSettings
-from pvvae.data.prepare.sources import Member, Source, reason_of
+from pvvae.data.prepare.sources import Member, Source, read_for_sure, reason_of
 from pvvae.data.prepare.workers import work_off
 from pvvae.data.shards.foreign_index import changed_shards
 from pvvae.data.shards.samples import Shard
@@ -25,6 +26,7 @@ from pvvae.data.video.seeking import key_every
 from pvvae.data.video.video import probe
 from pvvae.errors import ConfigError
 from pvvae.files import names_in, write_text
+from pvvae.outages import passing_fault, waited
 
 # --- Writing tars
 
@@ -119,6 +121,15 @@ class ShardWriter:
             self._file = self._path(mark.tars - 1).open("r+b")
             self._file.truncate(mark.offset)
             self._file.seek(mark.offset)
+
+    def all_or_nothing[T](self, add: Callable[[], T]) -> T:
+        """Call ``add``, and discard its samples if it raises a ConfigError."""
+        mark = self.mark()
+        try:
+            return add()
+        except ConfigError:
+            self.back_to(mark)
+            raise
 
     def close(self) -> list[Shard]:
         """Finish the last tar, sync it to disk, and return all shards."""
@@ -244,7 +255,7 @@ def do_work(work: UnitWork, begins: Callable[[int], None]) -> bool:
     with unit_lock(work.folder / f".{work.name}.lock", wait=work.waits) as is_free:
         if is_free and not (work.done.name in names_in(work.folder) and work.is_done()):
             work.done.unlink(missing_ok=True)
-            _write(work, begins)
+            waited(partial(_write, work, begins), work.done)
     return is_free
 
 
@@ -263,13 +274,14 @@ def _write(work: UnitWork, begins: Callable[[int], None]) -> None:
         if i in work.spoilt:
             records.append(replace(record, reasons=(work.spoilt[i],)))
             continue
-        mark = writer.mark()
         try:
-            record = _packed(source, record, writer, work, whole.get(source.whole))
+            pack = partial(_packed, source, record, writer, work, whole.get(source.whole))
+            record = read_for_sure(source, partial(writer.all_or_nothing, pack))
             if record.clips and work.settings.store == "file" and not source.is_array:
                 whole[source.whole] = record
         except ConfigError as error:
-            writer.back_to(mark)
+            if passing_fault(error):
+                raise
             record = replace(record, reasons=(reason_of(error, source),))
         records.append(record)
     unit = Unit(tuple(writer.close()), tuple(records), work.settings.plain())

@@ -4,7 +4,6 @@ Runs recognise their data by its index, so a scan of the same shards must always
 It therefore reads the headers of videos only on request.
 """
 
-import os
 from collections.abc import Iterator, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING
@@ -12,6 +11,7 @@ from typing import TYPE_CHECKING
 from pvvae.data.shards import tars
 from pvvae.data.shards.samples import Contents, Shard, load_contents, read_index, save_contents
 from pvvae.errors import ConfigError
+from pvvae.files import size_of
 from pvvae.run.progress import say
 
 if TYPE_CHECKING:
@@ -55,11 +55,7 @@ def changed_shards(folder: Path, shards: Sequence[Shard]) -> Iterator[tuple[Shar
     """Shards that are missing or of another size, and their size now, 0 for none."""
     where = f"{folder}/"
     for shard in shards:  # a hundred thousand of them: no path is made of each
-        try:
-            size = os.stat(where + shard.name).st_size
-        except OSError:
-            size = 0
-        if size != shard.size:
+        if (size := size_of(where + shard.name) or 0) != shard.size:
             yield shard, size
 
 

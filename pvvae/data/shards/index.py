@@ -35,6 +35,7 @@ from pvvae.data.shards.samples import (
 )
 from pvvae.data.shards.tars import is_intact
 from pvvae.errors import ConfigError
+from pvvae.outages import waiting
 from pvvae.run.progress import say
 from pvvae.run.quarantine import MOST_UNUSABLE
 from pvvae.stored.begun import is_checked_index
@@ -384,6 +385,7 @@ def _fetch_columns(remote: RemoteFolder, stored: object, *, beside: Path) -> Non
         remote.fetch_once(name, sha256=digest, beside=beside)
 
 
+@waiting
 def _check_subset(folder: Path) -> None:
     """Check that a subset's index matches its ``subset.json``.
 

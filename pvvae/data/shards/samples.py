@@ -21,6 +21,7 @@ from pvvae import formats
 from pvvae.config.reading import file_digest
 from pvvae.errors import ConfigError
 from pvvae.files import write_atomic
+from pvvae.outages import waited, waiting
 
 # --- Memory-mapped columns
 
@@ -178,7 +179,7 @@ class Captions:
         path = folder / Path(facts["file"]).name
         data: NDArray[np.uint8] | None
         try:
-            data = np.asarray(np.memmap(path, np.uint8, "r"))
+            data = np.asarray(waited(lambda: np.memmap(path, np.uint8, "r"), path))
             problem = "" if len(data) == facts["size"] else "not the size that the index says"
         except FileNotFoundError:
             data, problem = None, "missing"
@@ -428,6 +429,7 @@ def save_contents(
     write_atomic(path, write, shared=shared)
 
 
+@waiting
 def read_index(path: Path) -> dict[str, Any] | None:
     """The plain data of an index; None if there is none at ``path``, or it is another program's.
 
@@ -479,6 +481,7 @@ def check_no_other_index(folder: Path) -> None:
         )
 
 
+@waiting
 def load_contents(path: Path) -> Contents | None:
     """Load an index that :func:`save_contents` wrote; None if :func:`read_index` finds none.
 

@@ -1,6 +1,5 @@
 """WebDataset tar files: equal contents give equal bytes, and nothing is unpacked to be listed."""
 
-import errno
 import hashlib
 import io
 import json
@@ -11,7 +10,6 @@ from collections.abc import Iterable, Mapping
 from pathlib import Path
 from typing import Any, BinaryIO, NamedTuple
 
-from pvvae.addresses import retried
 from pvvae.data.file_names import is_hidden, printable
 from pvvae.data.tables.text import (
     CAPTION_SUFFIXES,
@@ -21,7 +19,8 @@ from pvvae.data.tables.text import (
     decoded_caption,
 )
 from pvvae.errors import ConfigError
-from pvvae.files import write_atomic
+from pvvae.files import is_file, names_in, write_atomic
+from pvvae.outages import passing_fault, waiting
 
 SAMPLED = 2**16
 """Bytes at each end of a file that are hashed for its key. Ours: files that differ only in between
@@ -59,7 +58,7 @@ def write_tar(path: Path, samples: Iterable[tuple[str, Members]]) -> None:
 
 def shard_files(folder: Path) -> list[Path]:
     """The tars of a folder by name, hidden ones left out."""
-    return sorted(path for path in folder.glob("*.tar") if not is_hidden(path.name))
+    return sorted(folder / n for n in names_in(folder) if n.endswith(".tar") and not is_hidden(n))
 
 
 def list_tar(path: Path) -> dict[str, dict[str, Extent]]:
@@ -77,6 +76,7 @@ def list_tar(path: Path) -> dict[str, dict[str, Extent]]:
     return found
 
 
+@waiting
 def list_whole(path: Path) -> tuple[dict[str, dict[str, Extent]], str | None]:
     """Like :func:`list_tar`, but return the complete members and an error message or None.
 
@@ -96,36 +96,21 @@ def list_whole(path: Path) -> tuple[dict[str, dict[str, Extent]], str | None]:
                         return found, f"{path}: truncated inside {folder}{slash}{name}"
                     found.setdefault(folder + slash + stem, {})[extension.lower()] = extent
     except (tarfile.TarError, OSError) as error:
+        if passing_fault(error):
+            raise
         return found, f"{path}: not an uncompressed, whole tar ({error})"
     return found, None
 
 
-PASSING = (
-    errno.EIO,
-    errno.ESTALE,
-    errno.ETIMEDOUT,
-    errno.EAGAIN,
-    errno.ENOTCONN,
-    errno.EHOSTDOWN,
-    errno.EHOSTUNREACH,
-    errno.ECONNRESET,
-    errno.EREMOTEIO,
-    errno.ESHUTDOWN,  # a Lustre client that was evicted, until it reconnects
-)
-"""Transient errors of network disks, after which a read is retried."""
-
-
+@waiting
 def read_extent(path: Path, extent: Extent) -> bytes:
-    """Read a tar member's bytes, retrying after transient errors of network disks.
+    """Read a tar member's bytes.
 
     Raises:
         ConfigError: if the file is missing or shorter than it was.
     """
     try:
-        return retried(
-            lambda: _read_once(path, extent),
-            lambda error: isinstance(error, OSError) and error.errno in PASSING,
-        )
+        return _read_once(path, extent)
     except OSError as error:
         raise ConfigError(f"{path}: cannot be read: {error.strerror}") from None
 
@@ -223,9 +208,10 @@ def digest_of_ends(
     return digest.hexdigest()
 
 
+@waiting
 def _ends(path: Path, extent: Extent | None = None) -> bytes:
     """Size, first and last bytes of a file, or of a part of it."""
-    if not path.is_file():
+    if not is_file(path):
         raise OSError
     with path.open("rb") as file:
         offset, size = extent or (0, file.seek(0, os.SEEK_END))

@@ -15,6 +15,7 @@ from pvvae.data.video.video import (
 )
 from pvvae.errors import ConfigError
 from pvvae.files import write_atomic
+from pvvae.outages import waiting
 
 # --- Reading arrays
 
@@ -50,6 +51,7 @@ def _is_clip(array: Frames) -> bool:
     return array.dtype == np.uint8 and array.ndim == 4 and array.shape[-1] == 3 and array.size > 0
 
 
+@waiting
 def _mapped(path: Path) -> Frames:
     try:
         array: Frames = np.lib.format.open_memmap(path, mode="r")

@@ -20,6 +20,7 @@ from av.stream import Disposition
 
 from pvvae.data.video.conversion import MAX_PIXELS, DisplayError, check_size
 from pvvae.errors import ConfigError
+from pvvae.files import is_file
 
 # --- Detecting truncated files
 
@@ -167,7 +168,7 @@ def opened(
         ConfigError: naming the file and the reason, here or in the body.
     """
     where = source_name(source, name)
-    if isinstance(source, Path | str) and not Path(source).is_file():
+    if isinstance(source, Path | str) and not is_file(source):
         raise ConfigError(f"{where}: no such file")
     try:
         lost = missing_bytes(source)

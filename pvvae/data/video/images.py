@@ -18,6 +18,7 @@ from pvvae.config.reading import MISTAKES
 from pvvae.data.video.corrections import in_srgb, on_white
 from pvvae.data.video.decoding import source_name
 from pvvae.errors import ConfigError
+from pvvae.outages import waited
 
 WIDE = 257
 """The divisor from 16-bit to 8-bit levels: 65535 / 255, which preserves black and white."""
@@ -100,7 +101,7 @@ def _opened_image(
     try:
         data = source if isinstance(source, bytes) else b""
         if whole and not isinstance(source, bytes):
-            data = Path(source).read_bytes()
+            data = waited(Path(source).read_bytes, source)
         file = io.BytesIO(data) if whole or isinstance(source, bytes) else source
         with _quiet(), Image.open(file, formats=IMAGE_FORMATS) as image:
             if image.width * image.height > MAX_IMAGE_PIXELS:

@@ -16,7 +16,7 @@ from arch.interface import Network
 from pvvae import distributed
 from pvvae.config.reading import expected_form, read_object
 from pvvae.errors import ConfigError
-from pvvae.files import raise_if_unwritable, write_json
+from pvvae.files import append_text, write_json
 from pvvae.run.checkpoints import Write
 from pvvae.run.progress import say
 from pvvae.training.monitoring.throughput import Wait, Work, pace
@@ -61,13 +61,7 @@ def note_ranks(folder: Path, step: int, mine: RankTime) -> dict[str, float]:
         columns = {
             f"{name}_seconds": [asdict(time)[name] for time in times] for name in asdict(mine)
         }
-        path = folder / RANKS_FILE
-        try:
-            with path.open("a") as file:
-                file.write(json.dumps({"step": step, **columns}) + "\n")
-        except OSError as error:
-            raise_if_unwritable(error, path)
-            raise
+        append_text(folder / RANKS_FILE, json.dumps({"step": step, **columns}) + "\n")
     return {"slowest_rank": rank, "slowest_ratio": ratio}
 
 

@@ -1,5 +1,6 @@
 """Readers that die, hang or fail, and what comes of their tasks."""
 
+import faulthandler
 import os
 import signal
 import time
@@ -11,6 +12,7 @@ import pytest
 from pvvae.data import loader
 from pvvae.data.loader import Patience, Readers
 from pvvae.errors import ConfigError
+from pvvae.outages import SECONDS_VARIABLE, OutageError, waited
 
 TASKS = 12
 QUICK = Patience(named=0.01, ended=100.0)
@@ -120,3 +122,37 @@ def test_a_mistake_in_the_data_is_one_line_and_one_of_ours_a_traceback(begin):
         readers.take(1)
     with pytest.raises(RuntimeError, match=r"(?s)a reader failed:.*ZeroDivisionError: ours"):
         readers.take(0)
+
+
+def test_a_reader_that_waits_for_a_disk_is_not_replaced(begin, monkeypatch):
+    waiting, release = os.pipe()
+    monkeypatch.setattr(loader, "say_here", lambda text: os.write(release, b"x" * TASKS))
+    avoided: dict[int, str] = {}
+
+    def read(task):
+        return waited(lambda: os.read(waiting, 1) and os.getpid(), "disk")
+
+    # The disk answers only once the sample is named, which is after its reader has become late.
+    readers = begin(read, count=1, patience=Patience(named=0.5, ended=0.4), avoided=avoided)
+    (process,) = readers._processes
+    assert (readers.take(0), avoided) == (process.pid, {})
+
+
+def test_a_disk_that_never_answers_is_an_outage_and_costs_no_sample(begin, monkeypatch):
+    monkeypatch.setenv(SECONDS_VARIABLE, "0")
+    silent, _open = os.pipe()
+    avoided: dict[int, str] = {}
+    hang = lambda task: waited(lambda: os.read(silent, 1), "disk")  # noqa: E731
+    readers = begin(hang, count=1, patience=Patience(named=0.1, ended=0.3), avoided=avoided)
+    with pytest.raises(OutageError, match=r"^sample 0: its storage is unavailable \(no answer"):
+        readers.take(0)
+    assert not avoided
+
+
+def test_a_mapped_file_that_cannot_be_read_is_an_outage(begin):
+    def read(task):
+        faulthandler.disable()
+        os.kill(os.getpid(), signal.SIGBUS)
+
+    with pytest.raises(OutageError, match="a mapped file could not be read"):
+        begin(read, count=1).take(0)

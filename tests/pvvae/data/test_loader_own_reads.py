@@ -56,7 +56,7 @@ def test_a_read_without_end_ends_the_process_with_a_line(
     assert not watched.left
     capsys.readouterr()
     watched.check(1800.0)
-    assert watched.left == [1]
+    assert watched.left == [74]
     assert capsys.readouterr().err == (
         "clip 0 could not be read in 1800 seconds, so the run was stopped; "
         "run the same command again to continue\n"

@@ -23,6 +23,7 @@ from pvvae.data.shards.index import ShardIndex
 from pvvae.data.shards.remote import RemoteFolder
 from pvvae.data.shards.tars import Extent
 from pvvae.errors import ConfigError
+from pvvae.outages import SECONDS_VARIABLE, OutageError
 from tests.support.web_server import url
 
 
@@ -75,6 +76,27 @@ def test_a_server_that_is_gone_is_an_error(server):
         gone = f"http://127.0.0.1:{taken.getsockname()[1]}"
         with pytest.raises(ConfigError, match=r"cannot be read: .*refused"):
             ShardIndex.open(gone)
+
+
+def test_a_busy_server_is_waited_for_and_is_an_outage_if_it_stays_so(shards, server, monkeypatch):
+    here, there = ShardIndex.open(shards / "train"), ShardIndex.open(url(server))
+    server.trouble = ["errs"] * 30
+    assert (there.read(0), server.trouble) == (here.read(0), [])
+    monkeypatch.setenv(SECONDS_VARIABLE, "0")
+    for read in (lambda: there.read(1), lambda: ShardIndex.open(url(server))):
+        server.trouble = ["errs"]
+        with pytest.raises(OutageError, match="HTTP status 503"):
+            read()
+
+
+def test_a_server_that_has_answered_before_and_is_gone_is_an_outage(server, monkeypatch):
+    monkeypatch.setenv(SECONDS_VARIABLE, "0")
+    ShardIndex.open(url(server))
+    server.shutdown()
+    server.socket.close()
+    addresses._client.cache_clear()
+    with pytest.raises(OutageError, match="refused"):
+        ShardIndex.open(url(server))
 
 
 CLIP = 2**16
@@ -138,7 +160,7 @@ def test_a_damaged_cache_gives_no_wrong_clip_and_runs_no_code(damage, clips, ser
     folder = RemoteFolder(url(server))
     clip(folder, 0)
     remote._clip_cache.cache_clear()
-    (place,) = (tmp_path / "cache").iterdir()
+    (place,) = (tmp_path / "cache").glob("pvvae-clips-*")
     if damage == "pickle":
         with diskcache.Cache(place) as stored:
             stored[next(iter(stored))] = Planted(tmp_path / "planted")
@@ -234,7 +256,8 @@ class Failing(AbstractFileSystem):
         return b"0123456789"[start:end]
 
 
-def test_what_clients_of_stores_raise_is_trouble_like_any_other(monkeypatch):
+def test_what_clients_of_stores_raise_is_trouble_like_any_other(monkeypatch, tmp_path):
+    monkeypatch.setenv("PVVAE_CACHE", str(tmp_path))
     monkeypatch.setattr(addresses, "PAUSES", (0.0,))
     fsspec.register_implementation("failing", Failing, clobber=True)
     Failing.errors[:] = [EndpointConnectionError("gone")]

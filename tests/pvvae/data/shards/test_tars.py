@@ -3,7 +3,7 @@ import io
 
 import pytest
 
-from pvvae import addresses
+from pvvae import outages
 from pvvae.data.shards import tars
 from pvvae.errors import ConfigError
 
@@ -23,7 +23,7 @@ class Away:
 
 @pytest.fixture
 def file(tmp_path, monkeypatch):
-    monkeypatch.setattr(addresses, "PAUSES", (0.0, 0.0))
+    monkeypatch.setattr(outages, "PAUSES", (0.0,))
     (tmp_path / "x").write_bytes(b"0123456789")
     return tmp_path / "x"
 
@@ -34,12 +34,12 @@ def test_a_disk_that_comes_back_is_waited_for(number, file, monkeypatch):
     assert tars.read_extent(file, tars.Extent(2, 3)) == b"234"
 
 
-def test_a_disk_that_stays_away_and_a_file_that_is_gone_are_errors(file, monkeypatch):
-    for away, left in ((Away(errno.EIO, 9), 6), (Away(errno.ENOENT, 9), 8)):
-        monkeypatch.setattr(io, "FileIO", away)
-        with pytest.raises(ConfigError, match=f"^{file}: cannot be read: away$"):
+def test_a_disk_that_stays_away_is_an_outage_and_a_missing_file_a_mistake(file, monkeypatch):
+    monkeypatch.setenv(outages.SECONDS_VARIABLE, "0")
+    for number, kind in ((errno.EIO, outages.OutageError), (errno.ENOENT, ConfigError)):
+        monkeypatch.setattr(io, "FileIO", Away(number, 9))
+        with pytest.raises(kind, match=f"^{file}: "):
             tars.read_extent(file, tars.Extent(2, 3))
-        assert away.left == left
 
 
 @pytest.mark.parametrize("size", [3, 2**62])  # no machine has room for the second
