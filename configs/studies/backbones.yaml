@@ -1,15 +1,12 @@
 # The CNN against the Transformer on your videos: at equal training FLOPs, each at its own learning rate.
 # Run: pvvae study configs/studies/backbones.yaml videos=DIR size=small
 # "networks=[cnn, vit, mine.yaml]" compares exactly those networks, at equal=flops, parameters, time or steps. include=latte then adds
-# generation. sweep=false skips the sweeps.
+# generation. sweep=false skips the sweeps. A trained model in that list, such as wan2.2 or box:vit, is only scored, as a reference.
 # Without networks=, the last two rows show what shared rates would have changed. include=rae adds a VAE on a frozen pretrained
 # encoder, and include=vit_plus adds our Transformer with spatial windows and a head without seams.
 title: "CNN or Transformer, at equal FLOPs"
 folder: runs/studies/backbones
-note: >-
-  Both VAEs train from random weights, on images and then on videos. In each stage the Transformer gets the CNN's FLOPs, and each gets the
-  best rate of its own sweep. The same Latte then learns their latents. No decoder is fine-tuned, so read gFVD beside the FVD of
-  reconstructions. The curves are of the video stage, whose step 0 is the end of image pretraining.
+note: Every row gets the FLOPs of the first one for each stage of its VAE.   # the page adds which stages ran
 variables: {videos: data/mine, size: full, networks: null, equal: null, sweep: null}
 seeds: [0, 1, 2]
 count_optimizer: true            # with optimizer=muon, the budgets include its matrix products
@@ -76,6 +73,8 @@ measures:
   pca: {stage: rebuilt, value: pca_psnr, better: higher}
   lpips: {stage: rebuilt, value: lpips}
   pca_lpips: {stage: rebuilt, value: pca_lpips, label: LPIPS of the PCA}
+  ssim: {stage: rebuilt, value: ssim, optional: true}   # stored outcomes lack these two
+  rfvd: {stage: rebuilt, value: rfvd, optional: true}
   gfvd: {stage: generated, value: fvd}
   heldout: {stage: vae, of: held_out, value: psnr}
   # Artefacts are optional, since small frames and evaluations of earlier releases lack some of them.

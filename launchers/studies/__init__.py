@@ -6,6 +6,7 @@ rows that ``subsets=`` and ``networks=`` ask for, and ``exact_scores.py`` replac
 balls. ``laws.py`` expands scaling laws into cells. ``resolver.py`` resolves each cell's configs,
 relative values and FLOP budgets, and ``equal_costs.py`` adds budgets of steps, parameters and time.
 ``origins.py`` traces where values come from, and ``code.py`` says which source files enter a hash.
+``description.py`` tells the page which stages train.
 
 ``jobs.py`` turns the request into a job graph, which ``local.py`` runs and retries on this machine.
 ``attempt.py`` makes one attempt at a run, locally or as a task of a Slurm array. ``show.py``

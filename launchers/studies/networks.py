@@ -99,7 +99,15 @@ def _with_rows(
     ]
     rows: dict[str, dict[str, Sets]] = {}
     plugins = list(study.plugins)
-    for entry in entries:
+    trained = {entry: name for entry in entries if (name := _reference(entry, plugins))}
+    if len({*trained.values()}) < sum(entry in trained for entry in entries):
+        raise ConfigError("two trained models would have one name; list each once, or rename one")
+    if trained.keys() >= {*entries}:
+        raise ConfigError(
+            "all entries are trained models; add a network to train, or compare them with `pvvae "
+            "evaluate reconstruction` and beside="
+        )
+    for entry in (entry for entry in entries if entry not in trained):
         label, sets = _row(entry, plugins, flaws)
         if label in rows:
             raise ConfigError(f"two rows would be called {label}; list it once, or rename a file")
@@ -121,9 +129,32 @@ def _with_rows(
         study,
         claims=study.claims if is_own else tuple(claims),
         baseline=study.baseline | {FACTOR: first},
+        references=study.references | {name: entry for entry, name in trained.items()},
         plugins=tuple(dict.fromkeys(plugins)),
         variables=study.variables | {"networks": entries},
     )
+
+
+def _reference(entry: str, plugins: list[str]) -> str | None:
+    """The name of a trained model on the page; None for a network. Its plugins are added."""
+    from arch.interface import BackboneConfig
+    from pvvae.pretrained.box import HUB, PREFIX
+    from pvvae.pretrained.runs import vae_config
+    from pvvae.pretrained.vae_source import YAML, peer_of, plugins_of
+
+    if not entry or entry in NETWORKS or entry in registry.names(BackboneConfig):
+        return None
+    if (path := find_config(Path(entry).expanduser())).suffix in YAML:
+        keys = codec.read_yaml(path) if path.is_file() else {}
+        if "backbone" in keys or "vae" not in keys:
+            return None
+        plugins += plugins_of(entry)
+    if peer_of(entry) is None:
+        is_stored = path.is_dir() or path.suffix == ".safetensors"
+        if not (is_stored or entry.startswith((PREFIX, HUB))):
+            return None
+        vae_config(Path(entry))  # a wrong name is refused before anything trains
+    return path.stem if path.is_file() else path.name if path.is_dir() else entry
 
 
 def _row(entry: str, plugins: list[str], flaws: list[str]) -> tuple[str, Sets]:
@@ -136,7 +167,7 @@ def _row(entry: str, plugins: list[str], flaws: list[str]) -> tuple[str, Sets]:
         if entry not in registry.names(BackboneConfig):
             raise ConfigError(
                 f"{quoted(entry)} is neither a file nor a registered network; choose from "
-                f"{', '.join(NETWORKS)}, or name a YAML file with a section `backbone:`"
+                f"{', '.join(NETWORKS)}, or name a trained model or a YAML file with `backbone:`"
             )
         return entry, {NETWORK: _scaled_as(entry) or "vit", NAME: entry}
     if path.suffix == ".py":
@@ -242,18 +273,9 @@ def _generates(study: DeclaredStudy, measure: str) -> bool:
 def _described(study: DeclaredStudy, equal: str, merged: MergedStudy) -> DeclaredStudy:
     """Give the page a title and a note that fit these rows, and the measures of prediction."""
     first = study.baseline[FACTOR]
-    sentences = ["Each VAE trains from random weights, on images and then on videos."]
-    sentences.append(METHODS[equal].format(first))
-    if any(entry.sweep for entry in study.stages.values()):
-        sentences.append("Each has the best learning rate of its own sweep.")
-    else:
-        sentences.append("The learning rates were not swept, and may suit one network better.")
-    if any(_generates(study, name) for name in study.measures):
-        sentences.append("The same Latte then learns their latents. No decoder is fine-tuned.")
-    sentences.append("The curves are of the video stage, which starts after image pretraining.")
     texts: dict[str, Any] = {
         "title": f"Networks at equal {EQUAL[equal]}",
-        "note": " ".join(sentences),
+        "note": METHODS[equal].format(first),
     }
     measures = dict(study.measures)
     if (psnr := measures.get("psnr")) is not None and psnr.of is None:

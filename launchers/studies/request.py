@@ -12,6 +12,7 @@ from launchers.jobs.command import Command, ConsoleCommand, StageCommand, typed
 from launchers.pipelines.annotations import skipping_unreadable, take_skip_unreadable
 from launchers.recipe import Recipe
 from launchers.studies.code import StudyCode
+from launchers.studies.description import note_of
 from launchers.studies.equal_costs import EqualCosts, with_timing_stages
 from launchers.studies.networks import equal_of, mistake_in_network_file
 from launchers.studies.origins import StatedSets
@@ -53,7 +54,7 @@ from pvvae.stored import begun
 from pvvae.stored.runs import MIGRATED, has_former_defaults
 from pvvae.stored.steps import Release, former_defaults
 from pvvae.study.design import stamped_files
-from pvvae.study.outcomes import Arm, read_outcomes
+from pvvae.study.outcomes import Arm, arm_name, is_reference, read_outcomes
 from pvvae.study.runs.journal import Journal
 from pvvae.study.runs.network_facts import (
     uncounted_networks,
@@ -277,7 +278,8 @@ class StudyRequest:
         cells = (c for c in self.whole.cells if task.address in {t.address for t in c.tasks})
         arms = [cell.arm for cell in cells]
         # A run that several rows share is named by what they have in common.
-        labels = [v for f, v in (arms[0] if arms else {}).items() if all(a[f] == v for a in arms)]
+        first = arms[0] if arms else {}
+        labels = [v for f, v in first.items() if all(arm.get(f) == v for arm in arms)]
         seed = [] if task.seed is None else [f"seed {task.seed}"]
         swept = task.stage.endswith(SWEEP)
         last = [f"rate {task.plain['optimizer']['lr']:g}"] if swept else seed
@@ -492,7 +494,7 @@ def _read(
     flaws += unequal_given_frames(study, whole.cells)
     flaws += recipe.flaws if recipe else []
     caveats = [*flaws, *uncounted_networks(study, whole.cells)]
-    note = " ".join([*caveats, study.note]).strip()
+    note = " ".join([*caveats, note_of(study, stated, whole.cells)]).strip()
     study = replace(study, count_optimizer=sets_of.count_optimizer, note=note)
     cells = _chosen([c for c in whole.cells if c.seed in chosen], only)
     if isinstance(study, LawStudy):
@@ -587,7 +589,14 @@ def _refuse_latent_factors(path: Path, study: Study) -> None:
 
 
 def _check_readings(study: Study, whole: Expansion) -> None:
-    """Refuse to read results.json of stages that write none."""
+    """Refuse to read results.json of stages that write none, and references without a stage."""
+    if study.references and not study.reconstructing:
+        raise ConfigError(
+            f"{', '.join(study.references)}: this study has no evaluation of reconstructions that "
+            "could score a trained model; use configs/studies/backbones.yaml, or leave it out"
+        )
+    if twice := sorted(study.references.keys() & map(arm_name, study.arms)):
+        raise ConfigError(f"references: a row is called {twice[0]} too; rename one of them")
     kinds = {t.stage: t.plain.get("stage", "") for t in whole.tasks.values()}
     for name, reading in (*study.measures.items(), *study.costs.items()):
         kind = str(kinds[reading.stage])
@@ -603,7 +612,8 @@ def _check_readings(study: Study, whole: Expansion) -> None:
 
 def _check_plugin_measures(study: Study, whole: Expansion) -> None:
     """Refuse to read the score of a metric plugin in a stage that will not measure it."""
-    for (name, measure), cell in itertools.product(study.measures.items(), whole.cells):
+    cells = [cell for cell in whole.cells if not is_reference(cell.arm)]
+    for (name, measure), cell in itertools.product(study.measures.items(), cells):
         key, plain = measure.value.removeprefix(PLUGIN_PREFIX), cell.runs[measure.stage].plain
         section = "early." if "early" in plain else "held_out."
         path = f"{section if measure.of == 'held_out' else ''}metrics"

@@ -52,6 +52,16 @@ def column_steps(x: Tensor, *, stride: int) -> Tensor:
     return torch.stack([steps[..., stride - 1 :: stride].mean(), steps.mean()])
 
 
+def detail(x: Tensor) -> Tensor:
+    """() the mean squared step of a clip (1, C, T, H, W) between frames, rows and columns.
+
+    A clip with much of it is hard for any VAE. The sum is of integers, and so is exact anywhere.
+    """
+    levels = torch.from_numpy(to_uint8(x)).int()
+    steps = sum(levels.diff(dim=axis).square().sum() for axis in (1, 2, 3))
+    return torch.tensor(int(steps) / levels.numel(), dtype=torch.float64)
+
+
 # --- tFVD: the FVD of clips decoded from interpolated latents
 
 TFVD_PROTOCOL = (
@@ -162,7 +172,7 @@ class ReconstructionScorer:
         pictures = {"original": x, "reconstruction": recon}
         row = self._frames(recon, x) | self._plugin_row("", recon, x, mean)
         row |= self._plugin_row(REAL, x, x, mean)
-        row["flat"] = flat_frames(to_uint8(x)[0])
+        row["flat"], row["detail"] = flat_frames(to_uint8(x)[0]), detail(x)
         row["column_steps"] = column_steps(recon, stride=self.vae.backbone.stride.space)
         if self._baseline is not None:
             linear, components, _ = self._baseline(x)
@@ -184,14 +194,25 @@ class ReconstructionScorer:
             backbone = self.vae.backbone
             row[INNER] = self._known_inner.of(_bytes(inner_frames(x, backbone)))
             row[INTERPOLATED] = self._inner.features_of(_bytes(interpolated(backbone, mean)))
-        if self.predictor is not None and self.vae.backbone.latent_frames(x.shape[2]) > 1:
-            dropped, seen = self.vae.latter_half(x.shape[2])  # Figure 6
-            noise = self.predictor.draw_pad(x, seed=self._seed, clips=[number])
-            pictures["prediction"] = in_8_bits(self.predictor(x, dropped, pad_noise=noise)[0])
-            row |= self._judged(pictures["prediction"], x, seen)
+        pictures |= self._prediction(x, number)
+        if "prediction" in pictures:
+            row |= self._judged(pictures["prediction"], x, self.vae.latter_half(x.shape[2])[1])
         for name in self._controls:
             row |= self._control(name, x, number=number, predicts="prediction" in pictures)
         return row, pictures
+
+    @torch.inference_mode()
+    def videos(self, x: Tensor, *, number: int) -> dict[str, Tensor]:
+        """The videos of :meth:`examine`, without their scores."""
+        recon = in_8_bits(self.vae(x)[0])
+        return {"original": x, "reconstruction": recon, **self._prediction(x, number)}
+
+    def _prediction(self, x: Tensor, number: int) -> dict[str, Tensor]:
+        if self.predictor is None or self.vae.backbone.latent_frames(x.shape[2]) == 1:
+            return {}
+        dropped, _ = self.vae.latter_half(x.shape[2])  # Figure 6
+        noise = self.predictor.draw_pad(x, seed=self._seed, clips=[number])
+        return {"prediction": in_8_bits(self.predictor(x, dropped, pad_noise=noise)[0])}
 
     @torch.inference_mode()
     def ball_positions(self, x: Tensor, *, number: int) -> ItemRow:

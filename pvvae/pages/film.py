@@ -94,7 +94,12 @@ WEBP_SIDE = 16383
 """The maximum height of a WebP image, in pixels."""
 
 
-def sheet_uri(clip: Frames) -> str:
+def is_exact(frames: int, height: int, width: int) -> bool:
+    """Whether a clip is small enough to be embedded without loss. Ours: about 400 kB."""
+    return frames * height * width <= 17 * 128**2 and height <= SHEET_SIDE
+
+
+def sheet_uri(clip: Frames, *, lossless: bool = False) -> str:
     """All frames of a clip (T, H, W, 3) below one another, as a WebP data URI.
 
     A page shows one of them at a time, so that any number of clips is exactly in step.
@@ -103,7 +108,7 @@ def sheet_uri(clip: Frames) -> str:
     fewer = max(-(-height // SHEET_SIDE), -(-frames * height // WEBP_SIDE))
     thinned = clip[:, ::fewer, ::fewer]
     file = io.BytesIO()
-    Image.fromarray(np.concatenate(list(thinned))).save(file, "WEBP", quality=90)
+    Image.fromarray(np.concatenate(list(thinned))).save(file, "WEBP", quality=90, lossless=lossless)
     return _uri("image/webp", file.getvalue())
 
 
@@ -177,32 +182,43 @@ class Screen:
     """The name of the group of runs that made it; empty for an input."""
 
 
+Square = tuple[int, int, int]
+"""The top, the left and the side of a square, in pixels."""
+
+
 def player(
-    key: str, truth: Screen, made: Sequence[Screen], *, observed: int | None, stills: Sequence[int]
+    key: str,
+    truth: Screen | None,
+    made: Sequence[Screen],
+    *,
+    observed: int | None,
+    stills: Sequence[int],
+    zoom: Square | None = None,
 ) -> str:
     """The HTML of a player: an input beside its outputs, and a row of stills for each.
 
     Args:
         key: an identifier that is unique within the page.
-        truth: the input.
+        truth: the input; samples have none.
         made: the networks' outputs, each with the input's shape.
         observed: frames that the encoder saw; None means all.
         stills: numbers of frames to show without playing.
+        zoom: a square that also plays enlarged, below each clip.
     """
-    frames = len(truth.clip)
-    screens, rules = [], [_rule(f"{key}-0", truth.clip)]
-    for i, screen in enumerate((truth, *made)):
+    shown = [*filter(None, [truth]), *made]
+    frames, screens, rules = len(first := shown[0].clip), [], []
+    lossless = zoom is not None and is_exact(*first.shape[:3])  # compression would be enlarged too
+    for i, screen in enumerate(shown):
         name, layers = f"{key}-{i}", ""
-        if i:
-            apart = difference(screen.clip, truth.clip, times=AMPLIFIED)
-            rules += [_rule(name, screen.clip), _rule(f"{name}d", apart)]
+        rules.append(_rule(name, screen.clip, lossless=lossless))
+        if i and truth:
+            rules.append(_rule(f"{name}d", difference(screen.clip, first, times=AMPLIFIED)))
             layers = f'<i class="film input {key}-0"></i><i class="film apart {name}d"></i>'
-        screens.append(_screen(screen, name, layers))
-    rows = "".join(
-        _row(screen, f"{key}-{i}", stills, observed) for i, screen in enumerate((truth, *made))
-    )
+        screens.append(_screen(screen, name, layers, zoomed=zoom is not None))
+    rows = "".join(_row(screen, f"{key}-{i}", stills, observed) for i, screen in enumerate(shown))
     edge = 100 * (observed or frames) / frames
-    sizes = f"{_shape(truth.clip)};--edge:{edge:.4g}%"
+    sizes = f"{_shape(first)};--edge:{edge:.4g}%"
+    sizes += ";--top:{};--left:{};--side:{}".format(*zoom) if zoom else ""
     seen = "" if observed is None else f' data-observed="{observed}"'
     line = "" if observed is None else '<div class="when" aria-hidden="true"></div>'
     strip = f'<div class="stills">{_numbers(stills, observed)}{rows}</div>' if stills else ""
@@ -229,18 +245,19 @@ def _shape(clip: Frames) -> str:
     return f"--n:{frames};--w:{width};--h:{height};--sampling:{sampling}"
 
 
-def _rule(name: str, clip: Frames) -> str:
-    return f".{name}{{background-image:url({sheet_uri(clip)})}}"
+def _rule(name: str, clip: Frames, *, lossless: bool = False) -> str:
+    return f".{name}{{background-image:url({sheet_uri(clip, lossless=lossless)})}}"
 
 
-def _screen(screen: Screen, name: str, layers: str) -> str:
+def _screen(screen: Screen, name: str, layers: str, *, zoomed: bool) -> str:
     fits = screen.clip.shape[2] <= WIDEST
     real = f'<i class="film real {name}" title="real size"></i>' if fits else ""
+    zoom = f'<div class="zoom"><div class="film {name}">{layers}</div></div>'
     return (
         f'<div class="screen" data-run="{escape(screen.group)}">'
         f'<div class="head">{screen.head}</div>'
         f'<div class="sizes"><div class="film large {name}" role="img" '
-        f'aria-label="{escape(screen.words)}">{layers}</div>{real}</div></div>'
+        f'aria-label="{escape(screen.words)}">{layers}</div>{zoom if zoomed else real}</div></div>'
     )
 
 

@@ -31,7 +31,8 @@ from pvvae.study.answers.doubts import (
     withheld_measures,
 )
 from pvvae.study.answers.learning_rates import Swept, shared_rate_sentences, sweeps_of
-from pvvae.study.cells import Condition, cells_of, foreign, listed, standing
+from pvvae.study.answers.pca import losing_sentence
+from pvvae.study.cells import Condition, cells_of, foreign, listed, references_of, standing
 from pvvae.study.outcomes import Arm, Outcome, arm_name, loss_format
 from pvvae.study.scaling.curves import ScalingAnswer, answer_scaling
 from pvvae.study.spec.entries import (
@@ -58,6 +59,8 @@ class Analysis:
     command: str
     """The command that reproduces the study."""
     cells: tuple[Condition, ...]
+    references: tuple[Condition, ...] = ()
+    """The trained models that are scored beside the cells. No claim or law is about them."""
     foreign: tuple[Outcome, ...]
     """Outcomes of arms that the study does not have."""
     claims: tuple[Answered, ...]
@@ -80,6 +83,20 @@ class Analysis:
     @property
     def sentences(self) -> list[str]:
         """The sentences that state the study's findings, the most important first."""
+        return [*self._against_pca, *self._findings]
+
+    @property
+    def _against_pca(self) -> list[str]:
+        return list(filter(None, [losing_sentence(self.study, self.cells)]))
+
+    @property
+    def compares_networks(self) -> bool:
+        """Whether an evaluation scores the reconstructions of rows that differ in their VAEs."""
+        differ = any(one.latent for cell in self.cells for one in cell.sound)
+        return bool(self.study.reconstructing and (differ or self.references))
+
+    @property
+    def _findings(self) -> list[str]:
         answer = self.study.answer
         if self.doubts:
             return list(self.doubts)
@@ -130,7 +147,7 @@ class Analysis:
     @property
     def opening(self) -> list[str]:
         """The study's answer, which opens its page and ends the terminal's output."""
-        return self.sentences[:SUMMARY_LINES] or self._best_row
+        return [*self._against_pca, *(self._findings or self._best_row)][:SUMMARY_LINES]
 
     @property
     def _best_row(self) -> list[str]:
@@ -226,12 +243,14 @@ class Analysis:
     @property
     def whole(self) -> bool:
         """Whether every requested run has finished, and none has failed or is stale."""
-        return all(len(cell.sound) == len(cell.seeds) for cell in self.cells)
+        return all(len(cell.sound) == len(cell.seeds) for cell in (*self.cells, *self.references))
 
     @property
     def standing(self) -> str:
         """A sentence that says how many of the runs have finished."""
-        return standing(self.cells)
+        lacking = [named(one.name) for one in self.references if not one.sound]
+        more = f" There are no scores of {listed(lacking)} yet." if lacking else ""
+        return standing(self.cells) + more
 
 
 def analyse(study: Study, outcomes: Sequence[Outcome], *, command: str = "") -> Analysis:
@@ -247,6 +266,7 @@ def analyse(study: Study, outcomes: Sequence[Outcome], *, command: str = "") -> 
         study=study,
         command=command,
         cells=tuple(cells),
+        references=tuple(references_of(study, outcomes)),
         foreign=tuple(foreign(study, outcomes)),
         claims=tuple(claims),
         laws=answer_scaling(study, cells) if kind == "scaling" or study.answer.curves else None,

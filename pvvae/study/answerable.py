@@ -59,7 +59,7 @@ def unseen_data(
     if videos is None or study.data is None:
         return []
     held, seen = [], []
-    for cell in cells:
+    for cell in (cell for cell in cells if study.data in cell.runs):  # a reference has no such run
         plain = cell.runs[study.data].plain
         if not (buckets := plain.get("data", {}).get("buckets")):
             return []

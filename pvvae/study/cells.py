@@ -6,7 +6,7 @@ from dataclasses import dataclass, replace
 
 from pvvae.evaluate.timing.rounds import in_words, is_crowded
 from pvvae.stored.steps import timed_alike
-from pvvae.study.outcomes import Arm, Outcome, Point, arm_name
+from pvvae.study.outcomes import REFERENCE, Arm, Outcome, Point, arm_name
 from pvvae.study.spec.entries import Measure, ValueReference
 from pvvae.study.spec.study import Study
 from pvvae.study.wording import counted
@@ -168,6 +168,17 @@ def cells_of(study: Study, outcomes: Sequence[Outcome]) -> list[Condition]:
     ]
 
 
+def references_of(study: Study, outcomes: Sequence[Outcome]) -> list[Condition]:
+    """The study's references. All seeds share one run of each, so any one outcome will do."""
+    found = []
+    for arm in ({REFERENCE: name} for name in study.references):
+        own = [one for one in outcomes if same_arm(one.arm, arm)]
+        best = min(own, key=lambda one: (bool(one.failed or one.stale), one.seed), default=None)
+        each = {seed: replace(best, seed=seed) for seed in study.seeds} if best else {}
+        found.append(Condition(arm=arm, seeds=tuple(study.seeds), outcomes=each))
+    return found
+
+
 def standing(cells: Sequence[Condition]) -> str:
     """A sentence that counts the finished, failed, stale and missing runs."""
     asked = sum(len(cell.seeds) for cell in cells)
@@ -189,7 +200,7 @@ def standing(cells: Sequence[Condition]) -> str:
 
 def foreign(study: Study, outcomes: Sequence[Outcome]) -> list[Outcome]:
     """Outcomes of arms that the study does not have, or no longer."""
-    arms = study.arms
+    arms = (*study.arms, *({REFERENCE: name} for name in study.references))
     return [outcome for outcome in outcomes if _is_foreign(arms, outcome)]
 
 

@@ -64,6 +64,10 @@ OUTCOMES = "outcomes"
 
 Arm = Mapping[str, str]
 """Factor name to the label of its value, in the study's order of factors."""
+REFERENCE = "(reference)"
+"""The only factor in the arm of a trained model that is scored beside a study's rows."""
+CLIP_FLOPS = "clip_flops"
+"""The cost of encoding and decoding one of the scored clips."""
 Point = tuple[float, float]
 """Point of a curve: steps or hours, value; or the ends of an interval."""
 
@@ -138,6 +142,8 @@ class Outcome:
     """By measure of a metric plugin: the ``label``, ``unit`` and ``better`` that its run stored."""
     clips: Mapping[str, int] = field(default_factory=dict)
     """By measure that is an FVD, the number of clips that it compares."""
+    clip_set: str = ""
+    """The size, number and checksum of the clips whose reconstructions were scored, if known."""
     scored: tuple[str, ...] = ()
     """The held-out videos that its measures are of, as keys of ``pvvae.run.scored.SENTENCES``."""
     former_defaults: bool = False
@@ -156,6 +162,11 @@ class Outcome:
 def arm_name(arm: Arm) -> str:
     """Values of an arm in words: "full, 50%"."""
     return ", ".join(arm.values())
+
+
+def is_reference(arm: Arm) -> bool:
+    """Whether an arm is that of a model which the study scores, but does not train."""
+    return REFERENCE in arm
 
 
 def file_name(arm: Arm, seed: int) -> str:
@@ -206,6 +217,7 @@ def plain_outcome(outcome: Outcome) -> dict[str, Any]:
         "labels",
         "latent",
         "clips",
+        "clip_set",
         "scored",
     )
     plain = {key: value for key, value in asdict(outcome).items() if value or key not in later}

@@ -342,9 +342,17 @@ def _results(
         weights=digests,
         facts={
             "floor": {"fvd": found.floor, "clips": found.num_floor},
+            "ranked_samples": _ranked(rows),
             **({"held_out_clips": held_out.protocol()} if held_out else {}),
         },
     )
+
+
+def _ranked(rows: Sequence[ItemRow]) -> dict[str, int]:
+    """The median and the last sample by the distance of its features from the nearest real ones."""
+    made, real = (torch.cat([r[kind] for r in rows if kind in r]) for kind in ("sample", "real"))
+    order = torch.cdist(made.double(), real.double()).amin(dim=1).argsort(stable=True)
+    return {"median": int(order[(len(order) - 1) // 2]), "last": int(order[-1])}
 
 
 def _movement(rows: Sequence[ItemRow], *, seed: int) -> dict[str, Value]:

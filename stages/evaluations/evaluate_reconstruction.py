@@ -1,12 +1,13 @@
 """Tables 2 and 7, Figures 5 and 6: reconstruction, prediction error and latent distances."""
 
 from collections.abc import Mapping, Sequence
-from contextlib import closing
+from contextlib import closing, suppress
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 from statistics import fmean, median
 
 import numpy as np
+from torch import Tensor
 
 from arch.interface import PeerConfig
 from arch.ranges import Number, TileKey
@@ -35,7 +36,7 @@ from pvvae.evaluate.reconstruction import (
 )
 from pvvae.evaluate.stage import EvaluationConfig, finish_with_results
 from pvvae.evaluate.timing.rounds import Load, spread
-from pvvae.evaluate.timing.speed import Rounds, time_in_turn
+from pvvae.evaluate.timing.speed import Rounds, flops, time_in_turn
 from pvvae.files import write_array
 from pvvae.metrics.lpips import check_side
 from pvvae.metrics.per_frame import to_unit
@@ -48,7 +49,7 @@ from pvvae.metrics.weight_loading import weights_digest
 from pvvae.model import PredictiveVAE
 from pvvae.pretrained.baseline import FIT_CLIPS, fit_crops, read_baseline, write_baseline
 from pvvae.pretrained.runs import load_vae, vae_config
-from pvvae.pretrained.vae_source import EncodedClips
+from pvvae.pretrained.vae_source import EncodedClips, bare_backbone
 from pvvae.run.folder import is_in_overfitting_test, is_run
 from pvvae.run.interface import OPTIONAL_CLIPS, OPTIONAL_WEIGHTS, Input, Interface
 from pvvae.run.items import ItemResults, ItemRow, ResumableItems
@@ -63,6 +64,8 @@ ROUNDS = Rounds(warmup=2, timed=5)
 OWN_PREDICTOR = "this key may come from the config's file, and predictor=null uses vae instead"
 MEAN_CLIPS = 2048
 """Training clips that the mean frame is taken over. Ours: sampling them costs about 0.002 dB."""
+HARD_CLIPS = 3
+"""Clips that are saved beside the first ones, so that a study can show a bad case. Ours."""
 
 
 @Interface(
@@ -96,7 +99,8 @@ class Config(ClipRate, EncodedClips, EvaluationConfig):
     """Number of clips, from the first, for the latent distances of Figure 5c and d (section
     4.3)."""
     shown: Number = 6
-    """Number of clips saved for the report."""
+    """Number of clips saved for the report. Unless it is 0, the three others with the most detail
+    and motion are saved too."""
     tfvd: bool | None = None
     """Whether to measure tFVD, of clips decoded from interpolated latents; null is false."""
     controls: bool = False
@@ -161,8 +165,10 @@ def run(config: Config) -> None:
             models=[config.vae, config.predictor],
         )
         kept = ItemResults(record.folder / "measured")
-        _measure(vae, predictor, judges, plugins, clips, config, record, kept)
+        scorer = _measure(vae, predictor, judges, plugins, clips, config, record, kept)
         rows = kept.rows(range(len(clips)))
+        if config.shown and distributed.is_main():
+            _save_hard_clips(scorer, clips, rows, config)
         if len(rows) == 1:
             say(f"{config.clips}: rFVD is left out, since it needs at least two clips")
         found = summarise(
@@ -298,7 +304,7 @@ def _measure(
     config: Config,
     record: Run,
     kept: ItemResults,
-) -> None:
+) -> ReconstructionScorer:
     """Measure this process's clips into ``kept``, and save the first ones for the report."""
     device = distributed.device()
     baseline = distributed.from_main(lambda: _baseline(config, vae, record.folder))
@@ -336,10 +342,24 @@ def _measure(
                 recon = to_uint8(pictures["reconstruction"])[0]
                 row = {**row, **prober.row(clip.frames, recon, number=index)}
             if index < config.shown:
-                for name, shown in pictures.items():
-                    path = record.folder / "clips" / f"{index:06d}_{name}.npy"
-                    write_array(path, to_uint8(shown)[0])
+                _save(pictures, record.folder / "clips", index)
             kept.keep(index, row)
+    return examiner
+
+
+def _save(videos: Mapping[str, Tensor], folder: Path, index: int) -> None:
+    for name, video in videos.items():
+        write_array(folder / f"{index:06d}_{name}.npy", to_uint8(video)[0])
+
+
+def _save_hard_clips(
+    scorer: ReconstructionScorer, clips: EvaluationClips, rows: Sequence[ItemRow], config: Config
+) -> None:
+    """Save the clips with the most detail. No VAE has a say, so all of them save the same ones."""
+    others = [index for index in range(config.shown, len(rows)) if "detail" in rows[index]]
+    for index in sorted(others, key=lambda index: -float(rows[index]["detail"]))[:HARD_CLIPS]:
+        x = to_pixels(clips[index].frames).to(distributed.device())
+        _save(scorer.videos(x, number=index), Path(config.run, "hard_clips"), index)
 
 
 def _results(config: Config, vae: PredictiveVAE, clips: EvaluationClips, found: Summary) -> Results:
@@ -359,9 +379,18 @@ def _results(config: Config, vae: PredictiveVAE, clips: EvaluationClips, found: 
         counts={"clips": len(clips), "skipped": len(clips.skipped)},
         seeds={"clips": config.seed_of_clips, "intervals": config.seed, "pad": config.seed},
         weights={"i3d": weights_digest(I3D_KINETICS), "lpips_alex": weights_digest(LPIPS_ALEX)},
-        facts={"latent": vae.backbone.latent_config, **found.facts},
+        facts={"latent": vae.backbone.latent_config, **_clip_flops(config), **found.facts},
         times=times,
     )
+
+
+def _clip_flops(config: Config) -> dict[str, int]:
+    """The FLOPs of encoding and decoding one clip in whole frames, if they can be counted."""
+    source = Path(config.vae) if isinstance(config.vae, str) else config.vae
+    shape = (1, 3, config.frames, config.height, config.width)
+    with suppress(Exception):  # a network that only runs on real tensors is still scored
+        return {"clip_flops": flops(lambda: bare_backbone(source), shape)}
+    return {}
 
 
 def _mean_frame_psnr(clips: EvaluationClips, config: Config) -> float:

@@ -6,7 +6,8 @@ files that those laws advise. Both hand their parts to the writer in ``document.
 
 ``tables.py`` has the tables and the data files. ``drawing.py`` has what all figures share.
 ``plots.py`` draws paired seeds, Pareto fronts, correlations and training curves, and
-``power_law.py`` draws the measures of a scaling study over their sizes.
+``power_law.py`` draws the measures of a scaling study over their sizes. ``pictures.py`` shows the
+rows' reconstructions, predictions and samples.
 
 The conclusions come from ``study/answers`` and ``study/scaling``. The HTML frame and the style
 sheet are in ``pvvae/pages``, and the table formats are in ``pvvae/report/tables``.

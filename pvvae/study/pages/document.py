@@ -10,14 +10,17 @@ from dataclasses import dataclass, replace
 from html import escape
 from pathlib import Path
 from typing import Any
+from urllib.parse import quote
 
 from pvvae import formats
 from pvvae.files import write_json, write_text
+from pvvae.pages.film import controls
 from pvvae.pages.html_shell import Section, shell
 from pvvae.report.tables.formats import (
     bullets,
     code_block,
     html_table,
+    latex_escaped,
     latex_table,
     markdown_document,
     markdown_escaped,
@@ -128,26 +131,33 @@ def _html(document: Document, parts: Sequence[Part]) -> str:
     if document.warnings:
         standing += '<p class="notice">Read the <a href="#warnings">warnings</a> below.</p>'
     figure = _figure(document.plot, document.caption) if document.plot else ""
+    beside, below = ("", figure) if document.plot and document.plot.players else (figure, "")
     header = (
         f'{added_style(document.colours)}<div class="opening"><div class="lead">{answer}{standing}'
-        f"</div>{figure}</div>{_table(document.table) if document.table else ''}"
+        f"</div>{beside}</div>{_table(document.table) if document.table else ''}{below}"
     )
     sections = [Section(key=p.key, head=p.head, lead=p.lead, body=_body(p)) for p in parts]
-    return shell(
-        sections, title=document.title, over="Study", heading=document.title, header=header
-    )
+    bar, title = controls() if _pictures(document, parts) else "", document.title
+    return shell(sections, title=title, over="Study", heading=title, header=header, controls=bar)
+
+
+def _pictures(document: Document, parts: Sequence[Part]) -> list[Plot]:
+    """The figures that show videos."""
+    plots = (document.plot, *(plot for part in parts for plot in part.plots))
+    return [plot for plot in plots if plot and plot.players]
 
 
 def _body(part: Part) -> str:
     text = "".join(f"<p>{printed(line)}</p>" for line in part.text.splitlines())
     items = "".join(f"<li>{printed(sentence)}</li>" for sentence in part.sentences)
-    figures = "".join(map(_figure, part.plots))
+    figures = "".join(_figure(plot) for plot in part.plots if not plot.players)
     return "".join(
         (
             f'<div class="lead">{text}</div>' if text else "",
             f'<ul class="answers">{items}</ul>' if items else "",
             *map(_table, part.grids),
             f'<div class="grid plots thirds">{figures}</div>' if figures else "",
+            *(_figure(plot) for plot in part.plots if plot.players),
             *(f"<pre>{escape(command)}</pre>" for command in part.commands),
             part.html,
         )
@@ -155,6 +165,11 @@ def _body(part: Part) -> str:
 
 
 def _figure(plot: Plot, caption: str = "") -> str:
+    if plot.players:
+        link = f'<a href="plots/{quote(plot.name)}.pdf">The figure as a PDF.</a>'
+        return (
+            f'<figure>{plot.players}<p class="caption">{printed(plot.caption)} {link}</p></figure>'
+        )
     below = f'<p class="caption">{printed(caption)}</p>' if caption else ""
     title = f"<figcaption>{escape(plot.title)}</figcaption>"
     return f'<figure class="plot">{title}{plot.svg}{below}</figure>'
@@ -193,7 +208,7 @@ def _heading(text: str) -> str:
 
 
 def _latex(document: Document, parts: Sequence[Part]) -> str:
-    """The opening table and the others that a paper may want, each with what explains it."""
+    """The opening table, the pictures, and the other tables that a paper may want."""
     grids = []
     if (table := document.table) is not None:
         caveats = () if document.is_whole else (document.standing,)
@@ -205,7 +220,21 @@ def _latex(document: Document, parts: Sequence[Part]) -> str:
         for whole in part.grids
         for grid in (narrowed(whole, ANNOTATED_COLUMNS) if _is_annotated(whole) else [whole])
     ]
-    return "\n".join(_with_stacked_heads(latex_table(grid)) for grid in grids)
+    tables = [_with_stacked_heads(latex_table(grid)) for grid in grids]
+    return "\n".join([*tables[:1], *map(_latex_figure, _pictures(document, parts)), *tables[1:]])
+
+
+def _latex_figure(plot: Plot) -> str:
+    """A ``figure*`` that needs the same packages as the tables."""
+    size = r"max width=\textwidth,max height=0.8\textheight"
+    lines = (
+        r"\begin{figure*}",
+        r"\centering",
+        rf"\adjustbox{{{size}}}{{\includegraphics{{plots/{plot.name}.pdf}}}}",
+        rf"\caption{{{latex_escaped(plot.caption)}}}",
+        r"\end{figure*}",
+    )
+    return "".join(f"{line}\n" for line in lines)
 
 
 def _is_annotated(grid: Grid) -> bool:

@@ -128,10 +128,15 @@ class Plot:
     marks: str = ""
     """What its symbols mean, for the legend of its SVG file: ``dot: a run; line: the law``."""
     pdf: bytes = b""
+    players: str = ""
+    """For a figure of videos, the HTML that plays them on the page in place of the SVG."""
+    caption: str = ""
+    """For such a figure, what it shows and how its clips were chosen."""
 
     def __post_init__(self) -> None:
         caption = "; ".join(filter(None, (self.title, self.marks)))
-        object.__setattr__(self, "svg", captioned(self.svg, caption))
+        if not self.players:  # these are added to a finished plot, which has its caption
+            object.__setattr__(self, "svg", captioned(self.svg, caption))
 
 
 @contextmanager

@@ -18,6 +18,7 @@ from pvvae.study.outcomes import Outcome, arm_name
 from pvvae.study.pages.document import Document, Part, setting_of, write_document
 from pvvae.study.pages.drawing import Plot, drawing, finished, legend, look_of, value_axis
 from pvvae.study.pages.joint_law import answer_of_laws, write_law_page
+from pvvae.study.pages.pictures import picture_plots
 from pvvae.study.pages.plots import (
     curve_plots,
     paired_plots,
@@ -131,8 +132,8 @@ REMARKS = {
     "processes. A row's whole FLOPs are spread evenly over its steps.",
     "budget": "The FLOPs and hours are those of the measured stage's own training steps. The FLOPs "
     "are spread evenly over them, and the hours are multiplied by the run's processes.",
-    "sweeps": "Each rate has one run, which trains on nine tenths of the training videos and is "
-    "scored on the rest. All seeds then use the best rate.",
+    "sweeps": "Each rate has one run, which is scored on validation clips that it has not trained "
+    "on. All seeds then use the best rate.",
     "paired": "Each dot is a run, and thin lines join the runs of one seed. An upright mark is the "
     "mean, and its band is the 95% interval.",
 }
@@ -181,9 +182,9 @@ def write_study_page(
     """Write the page of a study, finished or not, and return its path.
 
     Beside ``index.html`` are ``study.md`` (the same with only the first figure), ``study.json``
-    (everything that was computed), ``study.tex`` (the tables), ``runs.csv``, and in ``plots`` each
-    figure as SVG and PDF. The same outcomes, in any order, give the same files, byte for byte;
-    times of runs are in elements of class ``time``.
+    (everything that was computed), ``study.tex`` (tables and pictures), ``runs.csv``, and in
+    ``plots`` each figure as SVG and PDF. The same outcomes, in any order, give the same files, byte
+    for byte; times of runs are in elements of class ``time``.
 
     Args:
         study: the study, with the seeds that were asked for.
@@ -228,8 +229,10 @@ def write_study_page(
 def _parts(analysis: Analysis) -> list[Part]:
     has_law = analysis.laws is not None and any(map(identified, analysis.laws.found.values()))
     sweeps, costs = sweeps_grid(analysis), costs_grid(analysis)
-    outcomes = [one for cell in analysis.cells for _, one in sorted(cell.outcomes.items())]
+    rows = (*analysis.cells, *analysis.references)
+    outcomes = [one for cell in rows for _, one in sorted(cell.outcomes.items())]
     return [
+        *(Part(key=plot.name, head=plot.title, plots=[plot]) for plot in picture_plots(analysis)),
         Part(key="details", head="Details", sentences=[*analysis.details, *remarks(analysis)]),
         Part(
             key="law",
@@ -331,11 +334,15 @@ def _first_plot(analysis: Analysis, parts: Sequence[Part]) -> tuple[Plot | None,
     plots = [(plot, part) for part in parts for plot in part.plots]
     found = [pair for pair in plots if wanted and pair[0].name.startswith(wanted)]
     found += [pair for pair in plots if pair[0].name == f"paired-{y}"]
+    if analysis.compares_networks and answer.kind in ("curves", "table") and not answer.steps:
+        found[:0] = [pair for pair in plots if pair[1].key == "reconstructions"]
     if not found:
         return None, ""
     plot, part = found[0]
     is_curve = part.key == "curves"
-    return plot, _about_curves(analysis, [analysis.main_measure]) if is_curve else part.lead
+    return plot, _about_curves(
+        analysis, [analysis.main_measure]
+    ) if is_curve else plot.caption or part.lead
 
 
 def _folds(head: str, outcomes: Sequence[Outcome]) -> str:

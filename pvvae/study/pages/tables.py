@@ -1,6 +1,7 @@
 """A study's tables of means, changes and single runs, and the same results as JSON and CSV."""
 
 import math
+import re
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import asdict, replace
 from statistics import fmean
@@ -15,8 +16,16 @@ from pvvae.study.analysis import Analysis, measured_controls
 from pvvae.study.answers.claims import amount, compared_cells, ends_of, pooled_effect
 from pvvae.study.answers.cost_comparison import COSTS, shown, title
 from pvvae.study.answers.doubts import step_zero
+from pvvae.study.answers.pca import SCORES, pca_names, pca_rows
 from pvvae.study.cells import Condition, cell_of, listed
-from pvvae.study.outcomes import Outcome, arm_name, plain_outcome, size_name
+from pvvae.study.outcomes import (
+    CLIP_FLOPS,
+    Outcome,
+    arm_name,
+    is_reference,
+    plain_outcome,
+    size_name,
+)
 from pvvae.study.scaling.power_law import seen_size
 from pvvae.study.spec.entries import ClaimEntry, Measure, ValueReference
 from pvvae.study.statistics.effects import mean_with_interval
@@ -27,6 +36,9 @@ Pairs = Sequence[tuple[Condition, Condition]]
 DATA = {"unique_samples": "Unique samples", "epochs": "Epochs", "steps": "Steps"}
 """Keys of outcomes that tables show, as far as they are known."""
 PAPER = "The paper's figures come from other sizes and data, so compare only their directions"
+REFERENCES = "References, which this study did not train"
+HEADLINE = (*SCORES, "fvd")
+"""The scores that open a comparison of networks."""
 MOST_COLUMNS = 8
 """The most columns of a table of means or changes. Ours: so many fit a page of a paper."""
 MOST_BASELINES = 4
@@ -75,24 +87,101 @@ def _baselines(analysis: Analysis) -> list[Measure]:
 
     return [
         measure
-        for measure in (*_shown(analysis), *measured_controls(analysis))
+        for measure in _candidates(analysis)
+        if not analysis.compares_networks
         if len(cells) > 1 and measure not in judged and is_fixed(measure)
         if not any(measure.name in row for row in figures)
     ][:MOST_BASELINES]
 
 
+def _candidates(analysis: Analysis) -> list[Measure]:
+    """The measures for tables of means. In a comparison of networks, the PCA is a row instead."""
+    of_pca = pca_names(analysis.study).values() if analysis.compares_networks else ()
+    return [m for m in (*_shown(analysis), *measured_controls(analysis)) if m.name not in of_pca]
+
+
 def _columns(analysis: Analysis) -> list[Measure]:
     baselines = _baselines(analysis)
-    return [m for m in (*_shown(analysis), *measured_controls(analysis)) if m not in baselines]
+    return [measure for measure in _candidates(analysis) if measure not in baselines]
 
 
 def _opening_measures(analysis: Analysis) -> list[Measure]:
-    return _columns(analysis)[: MOST_COLUMNS - 1 - bool(_opening_size(analysis))]
+    if not analysis.compares_networks:
+        return _columns(analysis)[: MOST_COLUMNS - 1 - bool(_opening_size(analysis))]
+    scores = [m for m in _shown(analysis) if m.of is None]
+    firsts = (next((m for m in scores if m.value == value), None) for value in HEADLINE)
+    judged = [analysis.main_measure] * (analysis.study.answer.kind == "scaling")
+    judged += [claim.measure for claim in analysis.claims]
+    return list(dict.fromkeys((*filter(None, firsts), *judged)))[: MOST_COLUMNS - 1]
+
+
+Fact = tuple[GridCell, Callable[[Condition], GridCell]]
+"""The heading of a column that is no measure, and its entry for a row."""
+
+
+def _size_facts(analysis: Analysis) -> list[Fact]:
+    """The columns before the measures: a VAE's size, and the size that a scaling study varies."""
+    facts, x = _network_facts(analysis), _opening_size(analysis)
+    if not x or (facts and x == "parameters"):
+        return facts
+
+    def size(cell: Condition) -> GridCell:
+        seen = list(filter(None, [seen_size(cell, x)]))
+        return _cost(cell, x, None) if x in COSTS else _plain(seen)
+
+    head = capitalised(size_name(x)) + " seen" * (x in ("videos", "unique_samples"))
+    return [(GridCell(text=head), size), *facts]
+
+
+def _network_facts(analysis: Analysis) -> list[Fact]:
+    """Parameters, compression and FLOPs. Outcomes without a clip's FLOPs give those of training."""
+    if not analysis.compares_networks:
+        return []
+    rows = (*analysis.cells, *analysis.references)
+
+    def cost(key: str, head: str, unit: str, scale: float) -> list[Fact]:
+        def entry(cell: Condition) -> GridCell:
+            mean = fmean(cell.costs(key).values() or [0]) / scale
+            return GridCell(text=f"{mean:,.{decimals(mean, 3)}f}" if mean else ABSENT)
+
+        return [(GridCell(text=head, unit=unit), entry)] * any(row.costs(key) for row in rows)
+
+    per_clip = cost(CLIP_FLOPS, "FLOPs per clip", "billion", 1e9)
+    return [
+        *cost("parameters", "Parameters", "million", 1e6),
+        (GridCell(text="Compression"), _compression),
+        *(per_clip or cost("flops", "Training FLOPs", "trillion", 1e12)),
+    ]
+
+
+def _compression(cell: Condition) -> GridCell:
+    """The pixel values for each latent value, beside the shape of the latents."""
+    latent = next((one.latent for one in cell.sound), "")
+    if not (found := re.fullmatch(r"t(\d+)s(\d+)c(\d+)", latent)):
+        return GridCell(text=ABSENT)
+    time, space, channels = map(int, found.groups())
+    return GridCell(text=f"{3 * time * space**2 / channels:.4g}×", interval=latent)
+
+
+def _about_networks(analysis: Analysis) -> str:
+    """What the first columns of a comparison mean, and whether its clips were the same."""
+    outcomes = [one for cell in (*analysis.cells, *analysis.references) for one in cell.sound]
+    said = ["Compression is the number of pixel values for each latent value."]
+    if any(CLIP_FLOPS in one.costs for one in outcomes):
+        said.append("The FLOPs are those of encoding and decoding.")
+    sets = {one.clip_set for one in outcomes}
+    if len(sets - {""}) > 1:
+        said.append("The rows or seeds were not all scored on the same clips.")
+    elif sets and "" not in sets:
+        said.append(f"All rows and seeds are scored on the same {sets.pop().partition(';')[0]}.")
+    return " ".join(said)
 
 
 def means_grid(analysis: Analysis) -> Grid:
     """The opening table: each row's means of the most important measures, and the baselines."""
-    grid = _means(analysis, _opening_measures(analysis), x=_opening_size(analysis))
+    grid = _means(analysis, _opening_measures(analysis), facts=_size_facts(analysis))
+    if analysis.compares_networks:
+        return replace(grid, remarks=(*grid.remarks, _about_networks(analysis)))
     said = []
     for measure in _baselines(analysis):
         mean = fmean(analysis.cells[0].values(measure.name).values())
@@ -113,30 +202,38 @@ def further_grids(analysis: Analysis) -> list[Grid]:
     return [_means(analysis, rest[at : at + room]) for at in range(0, len(rest), room)]
 
 
-def _means(analysis: Analysis, measures: Sequence[Measure], *, x: str = "") -> Grid:
-    """Each row's size ``x`` and its means over seeds, and below them step 0 and the paper."""
-    notes, with_sizes = Footnotes(), bool(x)
-    places = {m.name: _places(m, analysis.cells) for m in measures}
-    blank = [GridCell(text=ABSENT)] * with_sizes
-    lines = []
-    for cell in analysis.ranked:
-        seen = _plain(list(filter(None, [seen_size(cell, x)])))
-        sizes = [_cost(cell, x, None) if x in COSTS else seen] * with_sizes
-        means = (_mean(cell, m, places[m.name], notes) for m in measures)
-        lines.append(Line(entries=(_name(analysis, cell), *sizes, *means)))
+def _means(analysis: Analysis, measures: Sequence[Measure], *, facts: Sequence[Fact] = ()) -> Grid:
+    """Each row's facts and means over seeds, and below them references, step 0 and the paper."""
+    notes, blank = Footnotes(), [GridCell(text=ABSENT)] * len(facts)
+    pca = pca_rows(analysis.study, analysis.cells) if analysis.compares_networks else []
+    beside = [
+        cell
+        for cell in (*analysis.references, *pca)
+        if any(cell.values(m.name) for m in measures) or (facts and not cell.sound)
+    ]
+    places = {m.name: _places(m, analysis.cells) or _places(m, beside) for m in measures}
+
+    def line(cell: Condition, *, grey: bool) -> Line:
+        name = GridCell(text=cell.name) if grey else _name(analysis, cell)
+        wanted = [replace(measure, optional=True) for measure in measures] if grey else measures
+        means = (_mean(cell, m, places[m.name], notes) for m in wanted)
+        return Line(entries=(name, *(entry(cell) for _, entry in facts), *means), grey=grey)
+
+    lines = [line(cell, grey=False) for cell in analysis.ranked]
+    lines += [line(cell, grey=True) for cell in beside]
     starts = [_start(analysis.cells, m, places[m.name]) for m in measures]
-    paper = _paper(analysis, measures, blank)
+    paper = _paper(analysis, measures, blank, mark=" (paper)" * bool(beside))
     if any(entry.text != ABSENT for entry in starts):
-        lines.append(Line(entries=(GridCell(text="At step 0"), *blank, *starts), grey=not paper))
-    size = GridCell(text=capitalised(size_name(x)) + " seen" * (x in ("videos", "unique_samples")))
-    head = (_corner(analysis), *[size] * with_sizes, *map(_head, measures))
+        start = (GridCell(text="At step 0"), *blank, *starts)
+        lines.append(Line(entries=start, grey=bool(beside) or not paper))
+    head = (_corner(analysis), *(head for head, _ in facts), *map(_head, measures))
     return Grid(
         head=Line(entries=head),
         lines=(*lines, *paper),
         num_labels=1,
-        references=PAPER if paper else "",
+        references=REFERENCES if beside else PAPER if paper else "",
         notes=notes.listed(),
-        remarks=(_about_means(analysis, lines),),
+        remarks=(_about_means(analysis, lines), *[f"{PAPER}."] * bool(paper and beside)),
     )
 
 
@@ -414,7 +511,7 @@ def _is_measured(cost: str, analysis: Analysis) -> bool:
 
 
 def _paper(
-    analysis: Analysis, measures: Sequence[Measure], blank: Sequence[GridCell]
+    analysis: Analysis, measures: Sequence[Measure], blank: Sequence[GridCell], *, mark: str
 ) -> list[Line]:
     """The paper's rows, if it has figures for any of ``measures``."""
     rows = []
@@ -422,7 +519,7 @@ def _paper(
         printed = [figures.get(measure.name) for measure in measures]
         if any(figure is not None for figure in printed):
             entries = (GridCell(text=ABSENT if one is None else f"{one:,g}") for one in printed)
-            rows.append(Line(entries=(GridCell(text=name), *blank, *entries), grey=True))
+            rows.append(Line(entries=(GridCell(text=name + mark), *blank, *entries), grey=True))
     return rows
 
 
@@ -464,6 +561,7 @@ def plain_analysis(analysis: Analysis) -> dict[str, Any]:
         "related": _plain_relation(analysis),
         "compared": [asdict(one) | {"sentence": one.sentence} for one in analysis.compared],
         "runs": [_plain_run(outcome) for cell in analysis.cells for outcome in _all(cell.outcomes)],
+        "references": [_plain_run(o) for o in _reference_outcomes(analysis)],
         "foreign": [_plain_run(outcome) for outcome in analysis.foreign],
     }
     finite: dict[str, Any] = without_nan(plain)
@@ -492,23 +590,26 @@ def runs_csv(analysis: Analysis) -> str:
     head = ["seed", "state", *measures, *data, *costs, "machine", "why", *["latent"] * has_latent]
     head[:0] = [f"{factor}_label" if factor in head else factor for factor in factors]
     rows: list[Sequence[object]] = [head]
-    for cell in analysis.cells:
-        for outcome in _all(cell.outcomes):
-            why = outcome.failed or outcome.stale
-            rows.append(
-                [
-                    *(outcome.arm[factor] for factor in factors),
-                    outcome.seed,
-                    state_of(outcome),
-                    *(outcome.values.get(name, "") for name in measures),
-                    *(outcome.data.get(name, "") for name in data),
-                    *(outcome.costs.get(name, "") for name in COSTS),
-                    outcome.machine,
-                    why,
-                    *[outcome.latent] * has_latent,
-                ]
-            )
+    outcomes = [one for cell in analysis.cells for one in _all(cell.outcomes)]
+    for outcome in (*outcomes, *_reference_outcomes(analysis)):
+        rows.append(
+            [
+                *(outcome.arm.get(factor, arm_name(outcome.arm)) for factor in factors),
+                "reference" if is_reference(outcome.arm) else outcome.seed,
+                state_of(outcome),
+                *(outcome.values.get(name, "") for name in measures),
+                *(outcome.data.get(name, "") for name in data),
+                *(outcome.costs.get(name, "") for name in COSTS),
+                outcome.machine,
+                outcome.failed or outcome.stale,
+                *[outcome.latent] * has_latent,
+            ]
+        )
     return csv_table(rows)
+
+
+def _reference_outcomes(analysis: Analysis) -> list[Outcome]:
+    return [one for cell in analysis.references for one in _all(cell.outcomes)[:1]]
 
 
 def without_nan(plain: Any) -> Any:

@@ -15,10 +15,13 @@ from pvvae.run.data_seen import index_digest, value_at
 from pvvae.run.folder import device_hours, is_run, read_metrics, training_seconds
 from pvvae.run.scored import TEST, VALIDATION, scored_on
 from pvvae.stored.steps import TRAINING_SECONDS
+from pvvae.study.answers.pca import implied_pca
 from pvvae.study.outcomes import (
+    CLIP_FLOPS,
     Outcome,
     Point,
     is_complete,
+    is_reference,
     outcome_path,
     read_outcome,
     write_outcome,
@@ -171,6 +174,8 @@ def _failure(cell: Trial, journal: Journal) -> str:
 
 
 def _found(study: Study, cell: Trial, journal: Journal, flops: Flops | None) -> Outcome:
+    if is_reference(cell.arm):
+        return _of_reference(study, cell, journal)
     measures = {name: m for name, m in study.measures.items() if not _lacks(m, cell)}
     values = {name: _number(name, m, cell) for name, m in measures.items()}
     costs = {name: _number(name, reading, cell) for name, reading in study.costs.items()}
@@ -182,6 +187,8 @@ def _found(study: Study, cell: Trial, journal: Journal, flops: Flops | None) -> 
         costs[TRAINING_SECONDS] = total
     if (network := row_facts(study, cell)) is not None:
         costs.setdefault("parameters", float(network.parameters))
+    evaluated = _evaluation(study, cell)
+    costs |= {CLIP_FLOPS: float(evaluated[CLIP_FLOPS])} if CLIP_FLOPS in evaluated else {}
     budgeted = {stage: task for stage, task in cell.runs.items() if study.has_budget(stage)}
     wanted = study.answer.kind == "pareto" or study.answer.x == "flops" or network is not None
     if (wanted or budgeted) and flops is not None and (spent := flops(cell)) is not None:
@@ -223,12 +230,48 @@ def _found(study: Study, cell: Trial, journal: Journal, flops: Flops | None) -> 
             if not task.folder.name.endswith(task.address[:DIGITS])
         },
         clips={name: n for name, m in measures.items() if (n := _fvd_clips(m, cell))},
+        clip_set=_clip_set(evaluated),
         scored=() if study.former_defaults and not study.score_on else tuple(sorted(scored)),
         former_defaults=bool(study.former_defaults),
         runs=_runs(cell),
-        latent=network.latent if network else "",
+        latent=network.latent if network else evaluated.get("latent", "") * bool(study.references),
         machine=journal.machine([task.address for task in cell.runs.values()]),
     )
+
+
+def _of_reference(study: Study, cell: Trial, journal: Journal) -> Outcome:
+    """A reference has those of the measures that its one evaluation gives."""
+    evaluated, task = _evaluation(study, cell), cell.runs[str(study.reconstructing)]
+    measures = {
+        name: m
+        for name, m in study.measures.items()
+        if m.stage == task.stage and m.of is None and _at(evaluated, m.value) is not None
+    }
+    costs = {"parameters": _at(evaluated, "parameters"), CLIP_FLOPS: evaluated.get(CLIP_FLOPS)}
+    return Outcome(
+        arm=cell.arm,
+        seed=cell.seed,
+        values={name: _number(name, m, cell) for name, m in measures.items()},
+        costs={name: float(cost) for name, cost in costs.items() if cost is not None},
+        shared={name: _over_clips(m, cell) for name, m in measures.items()},
+        clip_set=_clip_set(evaluated),
+        former_defaults=bool(study.former_defaults),
+        runs=_runs(cell),
+        latent=evaluated.get("latent", ""),
+        machine=journal.machine([task.address]),
+    )
+
+
+def _evaluation(study: Study, cell: Trial) -> dict[str, Any]:
+    """The results of the stage that scores a cell's reconstructions; empty without one."""
+    stage = study.reconstructing
+    return _results(cell.runs[stage].folder / RESULTS) if stage else {}
+
+
+def _clip_set(results: Mapping[str, Any]) -> str:
+    keys = ("size", "clips.num", "clips.sha256")
+    size, num, digest = (value_at(results, f"protocol.{key}") for key in keys)
+    return f"{num:,} clips of {size}; {digest[:16]}" if size and num and digest else ""
 
 
 def _scored(measure: MeasureEntry, cell: Trial) -> set[str]:
@@ -260,7 +303,7 @@ def _labels(measure: MeasureEntry, cell: Trial) -> dict[str, str]:
 def _controls(study: Study, cell: Trial) -> dict[str, float]:
     """The implied controls that the cell's runs measured."""
     found = {}
-    for name, control in implied_controls(study.measures).items():
+    for name, control in (implied_controls(study.measures) | implied_pca(study)).items():
         if control.of is None:
             if not _lacks(control, cell):
                 found[name] = _number(name, control, cell)
@@ -434,4 +477,5 @@ def _has_outcome(study: Study, cell: Trial) -> bool:
     if outcome is None or outcome.stale or why_stale(study, cell, outcome):
         return False
     required = {name for name, measure in study.measures.items() if not measure.optional}
+    required = set() if is_reference(cell.arm) else required
     return required <= outcome.values.keys() and cell.runs.keys() <= outcome.runs.keys()

@@ -20,7 +20,14 @@ from pvvae.run.inputs import MODULES, changed_inputs, recorded_modules
 from pvvae.run.resume import FREE_KEYS, FREE_WITHIN, bound
 from pvvae.run.scored import SCORE_ON
 from pvvae.stored.hashes import without_later_keys
-from pvvae.study.outcomes import Arm, arm_name, is_any_complete, plain_name, read_outcomes
+from pvvae.study.outcomes import (
+    REFERENCE,
+    Arm,
+    arm_name,
+    is_any_complete,
+    plain_name,
+    read_outcomes,
+)
 from pvvae.study.spec import variations
 from pvvae.study.spec.entries import CONFIG, Sets, references, referred
 from pvvae.study.spec.study import Study, check_size
@@ -160,10 +167,12 @@ def expand(
         same = expander.cells(seeds, same_clips=True)
         cells = cells if _has_begun(study, _digits(cells) - _digits(same)) else same
     _check_different(cells[: len(study.arms)])
+    names = study.references if study.reconstructing else ()
+    given = [expander.reference(name, seed) for seed in seeds for name in names]
     if study.answer.kind == "benchmark":
         arms = study.arms
         cells = tuple(sorted(cells, key=lambda cell: arms.index(cell.arm)))
-    return Expansion(cells=cells)
+    return Expansion(cells=(*cells, *given))
 
 
 def _needs_same_clips(study: Study, cells: Sequence[Trial]) -> bool:
@@ -235,6 +244,21 @@ class _Expander:
         """All cells. With ``same_clips``, every seed is scored on the clips that seed 0 draws."""
         self._same_clips = same_clips
         return tuple(self._cell(arm, seed) for seed in seeds for arm in self._study.arms)
+
+    def reference(self, name: str, seed: int) -> Trial:
+        """A trained model in the baseline's evaluation, which runs once for all seeds."""
+        stage, arm = str(self._study.reconstructing), self._study.arm({})
+        sets, runs = self._sets_of(arm, stage), dict[str, Task]()
+        if (kind := self._resolve(stage, sets).get("stage")) != "evaluate_reconstruction":
+            raise ConfigError(
+                f"references: are scored by evaluate_reconstruction, but stage {stage!r} is "
+                f"{kind}; list a PSNR of such a stage first under `measures`"
+            )
+        sets = sets | {"predictor": None, "controls": False, "train": None}
+        sets["vae"] = self._study.references[name]
+        needed = self._needed(stage, arm, 0, sets, runs, (stage,))
+        runs[stage] = self._task(stage, arm, None, sets, needed, label=name)
+        return Trial(arm={REFERENCE: name}, seed=seed, runs=runs)
 
     def _cell(self, arm: Arm, seed: int) -> Trial:
         runs: dict[str, Task] = {}
@@ -360,7 +384,7 @@ class _Expander:
         self,
         stage: str,
         arm: Arm,
-        seed: int,
+        seed: int | None,
         sets: Sets,
         needed: Mapping[str, Task],
         *,

@@ -110,6 +110,9 @@ class DeclaredStudy:
     cells: tuple[dict[str, str], ...] = ()
     """The rows to run, each given as a value per factor; an empty list runs
     every combination. A factor that a row omits takes its baseline value."""
+    references: dict[str, str] = field(default_factory=dict)
+    """Trained VAEs by their names on the page, which are scored once on the clips of the baseline's
+    reconstructions, and are shown below the rows."""
     costs: dict[str, ValueReference] = field(default_factory=dict)
     """Cost columns to report for each row in addition to its run time, such as parameters or
     memory."""
@@ -220,6 +223,13 @@ class DeclaredStudy:
         values = (value for values in self.factors.values() for value in values.values())
         stated = [self.stages[stage].set, *(value.get(stage, {}) for value in values)]
         return bool(self.stages[stage].flops or any(sets.get(FLOPS) for sets in stated))
+
+    @property
+    def reconstructing(self) -> str | None:
+        """The first stage that evaluates the PSNR of a VAE, if there is one."""
+        stages = (m.stage for m in self.measures.values() if (m.value, m.of) == ("psnr", None))
+        inputs = ((name, self.stages[name].set) for name in stages)
+        return next((name for name, sets in inputs if "vae" in sets and "latte" not in sets), None)
 
     @property
     def shared(self) -> tuple[Path, ...]:
