@@ -8,7 +8,7 @@ import re
 import stat
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
-from dataclasses import asdict, replace
+from dataclasses import replace
 from pathlib import Path
 from typing import Any, NamedTuple
 
@@ -18,6 +18,7 @@ from launchers.closing import counted
 from launchers.packing_options import chosen_clips
 from pvvae import __version__, formats
 from pvvae.config import differences
+from pvvae.config.codec import restricted
 from pvvae.config.reading import read_object
 from pvvae.data.prepare.headers import content_key, read_headers
 from pvvae.data.prepare.layouts.find import find_any
@@ -30,6 +31,7 @@ from pvvae.data.shards.tars import Extent
 from pvvae.errors import ConfigError
 from pvvae.files import write_json, write_text
 from pvvae.metrics.weight_catalog import default_cache
+from pvvae.stored.steps import upgraded
 
 # --- Listing sources
 
@@ -183,12 +185,13 @@ class PreparedFolder:
 
     def has_settings(self, settings: PackSettings) -> bool:
         """Whether its clips were made with these settings."""
-        asked, stored = asdict(settings), (index["settings"] for index in self.indexes.values())
+        asked = upgraded("pack_settings", settings.plain())
         for key in ENCODING:
-            if asked[key] is None:  # the folder decides
+            if getattr(settings, key) is None:  # the folder decides
                 del asked[key]
+        stored = (upgraded("pack_settings", index["settings"]) for index in self.indexes.values())
         return not any(
-            differences({k: one.get(k, asked[k]) for k in asked}, asked) for one in stored
+            differences(restricted(one, asked), restricted(asked, one)) for one in stored
         )
 
     @property

@@ -5,6 +5,7 @@ import pytest
 from launchers import cli
 from launchers.recipe import prepared
 from pvvae.data.prepare import pack
+from pvvae.data.prepare.settings import PackSettings
 from pvvae.data.shards.index import ShardIndex
 from tests.launchers.recipe.conftest import paper, write_videos
 
@@ -36,3 +37,11 @@ def test_many_videos_are_listed_once_until_a_file_changes(source, monkeypatch):
     sides = [ShardIndex.open(f"out/{side}") for side in ("train", "held_out")]
     assert {side.caption(i) for side in sides for i in range(len(side))} == {"green", ""}
     assert len(calls) == 2
+
+
+def test_clips_that_were_enlarged_are_not_taken_for_clips_that_keep_their_size():
+    write_videos()
+    pack.pack("videos", "out", short_side=96)
+    folder = prepared.PreparedFolder(Path("out"))
+    assert folder.has_settings(PackSettings(short_side=96))
+    assert not folder.has_settings(PackSettings(short_side=96, enlarge=False))
