@@ -29,6 +29,7 @@ from pvvae.metrics.results import Value
 from pvvae.metrics.tracks import track_errors, true_tracks
 from pvvae.model import PredictiveVAE
 from pvvae.run.items import ItemRow
+from pvvae.stored.steps import measured_in_all
 
 PREFIXES = {
     "generated": "",
@@ -171,14 +172,9 @@ class Scorer:
         return metrics | predicted_motion(rows, seed=seed)
 
 
-def is_complete(row: ItemRow) -> bool:
-    """Whether a stored row has all measurements; one of an earlier release may lack some."""
-    return "step_zero" in row
-
-
 def _of_kind(rows: Sequence[ItemRow], kind: str) -> dict[str, Tensor]:
-    """The measurements of one kind that all rows have; an earlier release's may have fewer."""
-    names = [n for n in rows[0] if n.startswith(f"{kind}/") and all(n in row for row in rows)]
+    """The measurements of one kind that all rows have."""
+    names = [name for name in measured_in_all(rows) if name.startswith(f"{kind}/")]
     return {name.partition("/")[2]: torch.cat([row[name] for row in rows]) for name in names}
 
 

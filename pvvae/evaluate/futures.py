@@ -26,6 +26,7 @@ from pvvae.metrics.results import Value
 from pvvae.metrics.tracks import track_errors, true_tracks
 from pvvae.model import PredictiveVAE
 from pvvae.run.items import ItemRow
+from pvvae.stored.steps import measured_in_all
 
 # --- Error on moving pixels
 
@@ -186,7 +187,7 @@ def predicted_motion(rows: Sequence[ItemRow], *, seed: int, prefix: str = "") ->
     found: dict[str, Value] = {}
     why = "the VAE hardly predicts motion, whatever its error"
     for name, key in (("displacement", TRACK_ERRORS_KEY), ("motion", FLOW_ERRORS_KEY)):
-        if not all(prefix + key in row for row in rows):
+        if prefix + key not in measured_in_all(rows):
             continue
         score = motion_explained(torch.cat([row[prefix + key].cpu() for row in rows]), seed=seed)
         if name == "motion" and "position_error" in rows[0]:

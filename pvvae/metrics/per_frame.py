@@ -182,11 +182,6 @@ class PerFrame:
             "predicted": _means(clip[frames:] for clip, frames in pairs),
         }
 
-    @property
-    def num_clips(self) -> int:
-        """Number of clips measured."""
-        return len(self.clips)
-
 
 def _means(parts: Iterable[NDArray[np.float64]]) -> list[float]:
     """Mean of every part that is not empty."""

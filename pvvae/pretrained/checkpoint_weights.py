@@ -29,6 +29,7 @@ from pvvae.run.progress import say
 from pvvae.run.readers import readers_of
 from pvvae.run.resume import has_clean_average, has_fixed_decay
 from pvvae.stored.begun import former_releases
+from pvvae.stored.runs import whole_weights
 from pvvae.stored.steps import PROVENANCE
 
 PARTS: Mapping[str, str] = {
@@ -47,8 +48,8 @@ NEVER_AVERAGED = "discriminator"
 
 def networks_in(checkpoint: Path) -> list[str]:
     """Names of the networks that a checkpoint holds."""
-    found = (n for n in PARTS if _file(checkpoint, n).exists() or (checkpoint / PARTS[n]).is_dir())
-    return sorted(found)
+    whole = {name for name in PARTS if whole_weights(checkpoint, name).exists()}
+    return sorted(whole | {name for name in PARTS if (checkpoint / PARTS[name]).is_dir()})
 
 
 def read_network(checkpoint: Path, network: str, *, average: bool = True) -> dict[str, Tensor]:
@@ -72,7 +73,7 @@ def open_network(checkpoint: Path, network: str, *, average: bool = True) -> Laz
     names = networks_in(checkpoint)
     if network not in names:
         raise ConfigError(f"{checkpoint}: holds no {network}; it has {', '.join(names)}")
-    whole, parts = _file(checkpoint, network), checkpoint / PARTS[network]
+    whole, parts = whole_weights(checkpoint, network), checkpoint / PARTS[network]
     if whole.exists():
         return open_tensors(whole)
 
@@ -93,11 +94,6 @@ def open_network(checkpoint: Path, network: str, *, average: bool = True) -> Laz
     weights = LazyTensors({name.removeprefix(BARE_DENOISER): partial(read, name) for name in kept})
     check_finite(weights, where=str(parts))
     return weights
-
-
-def _file(checkpoint: Path, network: str) -> Path:
-    """The single file in which older checkpoints stored a network's weights."""
-    return checkpoint / f"{network}.safetensors"
 
 
 MAX_INITIAL_SHARE = 0.05

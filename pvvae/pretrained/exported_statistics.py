@@ -4,7 +4,7 @@ from pathlib import Path
 
 import torch
 
-from pvvae import distributed, formats
+from pvvae import distributed
 from pvvae.addresses import is_remote
 from pvvae.config.reading import expected_form, read_object
 from pvvae.data.held_out import held_out_clips
@@ -23,6 +23,7 @@ from pvvae.run.declarations import interface_of
 from pvvae.run.fingerprints import path_in_run
 from pvvae.run.folder import read_config, run_of
 from pvvae.run.progress import progress
+from pvvae.stored.steps import read
 
 LATENTS = ("latents_mean", "latents_std")
 """What pipelines of diffusers normalise latents by, as keys of a VAE's config."""
@@ -59,9 +60,9 @@ def channel_facts(latents: Path, *, vae: PredictiveVAE, run: Path) -> ChannelFac
             f"{latents}: has latents of another project's VAE, {shown(maker)}, not "
             f"of {run}; name the latents that {run} made"
         )
-    facts, other = formats.check(read_object(path), path), path_in_run(latents, maker)
+    facts, other = read("latent_statistics", path), path_in_run(latents, maker)
     is_own = other.resolve() == run.resolve()
-    if facts.get("encoder"):
+    if facts["encoder"]:
         fits = facts["encoder"] == encoder_digest(vae.backbone.encoder)
     else:
         fits = is_own or _same_encoder(load_vae(other), vae)

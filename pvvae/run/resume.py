@@ -33,7 +33,7 @@ from pvvae.run.folder import checkpoint_folders, is_begun, is_finished, read_con
 from pvvae.run.inputs import Change, OutOfDateError, has_moved, in_words
 from pvvae.run.outdated import blocking, outdating
 from pvvae.stored.begun import former_releases
-from pvvae.stored.runs import keys_in_command, migrated_settings
+from pvvae.stored.runs import is_migration, keys_in_command
 from pvvae.stored.steps import CLEAN_AVERAGE
 
 # --- What the user asked for
@@ -276,12 +276,8 @@ def _may_change(path: str, folder: Path, plain: Mapping[str, Any]) -> bool:
             seen = index_digest(before)
         now = index_digest(where) if isinstance(where, str) else None
         return now is not None and bool(now == seen or is_accepted(now, plain))
-    if has_moved(path, folder, plain):
-        return True
-    if path == "objective.drop":  # what "batch" was before it drew one number for all micro-batches
-        return (value_at(read_config(folder), path), value_at(plain, path)) == ("batch", "slot")
-    migrated = migrated_settings(folder)
-    return path in FREE_GOING_ON or (path, value_at(plain, path)) in migrated.items()
+    is_free = path in FREE_GOING_ON or has_moved(path, folder, plain)
+    return is_free or is_migration(folder, path, plain)
 
 
 def _clips_per_step(plain: Mapping[str, Any]) -> Any:

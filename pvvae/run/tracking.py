@@ -25,6 +25,7 @@ from pvvae.run.declarations import read_provenance
 from pvvae.run.progress import say
 from pvvae.run.readers import STARTED_AT
 from pvvae.run.resume import CURRENT_REQUEST
+from pvvae.stored.runs import unkept_wandb_id
 
 FILE = "wandb_id"
 """In the run folder: the id by which wandb and trackio know the run."""
@@ -272,6 +273,4 @@ def _identity(folder: Path) -> tuple[str, dict[str, str]]:
 def _known_id(folder: Path) -> str | None:
     if os.access(folder / FILE, os.R_OK):
         return (folder / FILE).read_text().strip()
-    # Runs begun before ids were kept have theirs in the names of wandb's own folders.
-    begun = sorted((folder / "wandb").glob("*run-*-*"), key=lambda found: found.name.split("-")[-2])
-    return begun[-1].name.split("-")[-1] if begun else None
+    return unkept_wandb_id(folder)

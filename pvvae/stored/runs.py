@@ -61,6 +61,14 @@ def migrate(folder: Path, plain: Mapping[str, Any]) -> dict[str, Any]:
     return apply_values(plain, {k: v for k, v in _equivalents(plain).items() if k in needed})
 
 
+def is_migration(folder: Path, path: str, plain: Mapping[str, Any]) -> bool:
+    """Whether the value of ``plain`` at ``path`` is today's name for what a run began with."""
+    now = _at(plain, path)
+    if path == "objective.drop":  # what "batch" was before it drew one number for all micro-batches
+        return (_at(_written(folder), path), now) == ("batch", "slot")
+    return (path, now) in migrated_settings(folder).items()
+
+
 def _equivalents(plain: Mapping[str, Any]) -> dict[str, Any]:
     """The settings that reproduce how the config ``plain`` behaved in the first release."""
     found = {}
@@ -166,6 +174,17 @@ def keys_in_command(provenance: Mapping[str, Any], path: Path) -> tuple[str, ...
     name = re.escape(name_in_configs(path) or path.name)
     found = re.search(rf"[ /]{name}( .*)?$", str(provenance.get("command")))
     return tuple(re.findall(r" ([\w.]+)=", found[1] or "")) if found else None
+
+
+def unkept_wandb_id(run: Path) -> str | None:
+    """The id of a run that began before ids were kept, from the names of wandb's own folders."""
+    begun = sorted((run / "wandb").glob("*run-*-*"), key=lambda found: found.name.split("-")[-2])
+    return begun[-1].name.split("-")[-1] if begun else None
+
+
+def whole_weights(checkpoint: Path, network: str) -> Path:
+    """The single file in which the first checkpoints stored a network's weights."""
+    return checkpoint / f"{network}.safetensors"
 
 
 def _written(folder: Path) -> dict[str, Any]:

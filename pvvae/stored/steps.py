@@ -27,6 +27,9 @@ type Kind = Literal[
     "jobs",
     "mirroring",
     "weights",
+    "pack_settings",
+    "shapes",
+    "latent_statistics",
 ]
 
 PROVENANCE = "provenance.json"
@@ -39,6 +42,8 @@ PLANAR = "planar_crops"
 """Key in a run's ``data.json``: whether a VAE's run crops videos before they become RGB."""
 TRAINING_SECONDS = "training_seconds"
 """Key in the costs of an outcome."""
+UNSTATED = {"enlarge": True, "fast_decode": False, "aligned_chroma": False}
+"""The values of a pack's settings that its index leaves out, as the first indexes did."""
 TILED_STAGES = (
     *("extract_latents", "latte", "generate", "show_clips"),
     *("evaluate_reconstruction", "evaluate_continuation", "evaluate_effect"),
@@ -160,6 +165,26 @@ def without_prefix(weights: Stored) -> Stored:
     return {name.removeprefix("vae."): tensor for name, tensor in weights.items()}
 
 
+def plain_packing(settings: Stored) -> Stored:
+    """A pack at first enlarged small sources, and had no choices of how videos were encoded."""
+    return UNSTATED | settings
+
+
+def usual_side(made: Stored) -> Stored:
+    """Clips of shapes at first had one size, which their folder did not name."""
+    return {"side": 64} | made
+
+
+def distinct_latents(facts: Stored) -> Stored:
+    """At first, every latent was of another clip, so only the latents were counted."""
+    return {"unique": facts["count"]} | facts
+
+
+def unknown_encoder(facts: Stored) -> Stored:
+    """Latents at first had no digest of the weights that made them."""
+    return {"encoder": ""} | facts
+
+
 STEPS: Mapping[Kind, Sequence[Callable[[Stored], Stored]]] = {
     "run_config": (equal_shares, first_windows, undivided),
     "outcome": (undivided_outcome,),
@@ -169,6 +194,9 @@ STEPS: Mapping[Kind, Sequence[Callable[[Stored], Stored]]] = {
     "jobs": (needs_by_name, without_options),
     "mirroring": (mirrored_sides,),
     "weights": (without_prefix,),
+    "pack_settings": (plain_packing,),
+    "shapes": (usual_side,),
+    "latent_statistics": (distinct_latents, unknown_encoder),
 }
 """The steps of each format, oldest first."""
 
@@ -203,6 +231,16 @@ def timed_alike(costs: Sequence[Mapping[str, float]]) -> list[dict[str, float]]:
         for one in alike:
             one["seconds"] = one.pop(TRAINING_SECONDS)
     return alike
+
+
+def measured_in_all(rows: Sequence[Mapping[str, object]]) -> list[str]:
+    """The measurements that all rows of an evaluation have, since its first may lack later ones."""
+    return [name for name in rows[0] if all(name in row for row in rows)]
+
+
+def has_step_zero(row: Mapping[str, object]) -> bool:
+    """Before 0.4.0, the row of a continued clip lacked today's control; it is measured again."""
+    return "step_zero" in row
 
 
 def known_by_index(seen: Mapping[str, str], fingerprints: Mapping[str, Any]) -> dict[str, str]:

@@ -27,7 +27,6 @@ from pvvae.evaluate.continuation import (
     STEP_ZERO,
     Continuer,
     Scorer,
-    is_complete,
 )
 from pvvae.evaluate.judges import Judges
 from pvvae.evaluate.moving_camera import MovingCameraConfig
@@ -44,6 +43,7 @@ from pvvae.run.interface import OPTIONAL_WEIGHTS, Input, Interface
 from pvvae.run.items import ItemResults, ResumableItems
 from pvvae.run.resume import is_our_choice
 from pvvae.run.run import Run
+from pvvae.stored.steps import has_step_zero
 
 SHOWN = 8
 """Clips in ``samples.mp4``. Ours: a row that fits a screen."""
@@ -149,7 +149,7 @@ def run(config: Config) -> None:
         blocks = [numbers[first : first + config.batch] for first in numbers[:: config.batch]]
 
         def is_measured(block: range) -> bool:
-            return all(kept.has(number) and is_complete(kept.row(number)) for number in block)
+            return all(kept.has(number) and has_step_zero(kept.row(number)) for number in block)
 
         for block in ResumableItems(record, blocks, kept=is_measured, clips=len):
             read = read_all(clips, block, workers=0)

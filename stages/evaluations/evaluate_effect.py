@@ -28,6 +28,7 @@ from pvvae.pretrained.vae_source import open_vae
 from pvvae.run.interface import Input, Interface
 from pvvae.run.items import ItemResults, ItemRow, ResumableItems
 from pvvae.run.run import Run
+from pvvae.stored.steps import measured_in_all
 
 
 @Interface(
@@ -112,9 +113,7 @@ def _row(
 
 
 def _metrics(rows: Sequence[ItemRow], control: PredictiveVAE, *, seed: int) -> dict[str, Value]:
-    # A run that an earlier release began has rows without motion.
-    names = [name for name in rows[0] if all(name in row for row in rows)]
-    joined = {name: torch.cat([row[name] for row in rows]) for name in names}
+    joined = {name: torch.cat([row[name] for row in rows]) for name in measured_in_all(rows)}
     psnr = {"psnr": joined["psnr"], "psnr_lost": joined["control_psnr"] - joined["psnr"]}
     metrics = {
         name: Value(value=float(values.double().mean()), interval=mean_interval(values, seed=seed))

@@ -21,13 +21,14 @@ from safetensors.torch import load_file, save_file
 from torch import Tensor
 
 from pvvae import formats
-from pvvae.config.reading import expected_form, read_object
+from pvvae.config.reading import expected_form
 from pvvae.data.latents.metadata import STATISTICS, ChannelStatistics, LatentScale, open_shard
 from pvvae.data.shards.index import ShardIndex
 from pvvae.data.validation_clips import clip_id
 from pvvae.errors import ConfigError, shown
 from pvvae.files import names_in, write_atomic, write_json
 from pvvae.run.progress import say
+from pvvae.stored.steps import read
 
 INDEX = "index.safetensors"
 """The labels, sizes and shape of a folder's shards, so that they can be opened lazily. Small
@@ -184,7 +185,7 @@ class LatentDataset(LatentScale):
                 f"{path}: no such file; the latents are missing or unfinished: run "
                 "stage extract_latents to its end first"
             )
-        facts = formats.check(read_object(path), path)
+        facts = read("latent_statistics", path)
         self._opened: OrderedDict[int, Any] = OrderedDict()
         shape = self._find()
         with expected_form(path):
@@ -194,11 +195,11 @@ class LatentDataset(LatentScale):
                     f"{self.folder}: has {len(self)} latents, {path.name} counts {shown(count)}; "
                     "run extract_latents again"
                 )
-            self.unique: int = facts.get("unique", count)
+            self.unique: int = facts["unique"]
             """The number of distinct clips, not counting mirrored copies, crops or overlap."""
             if not isinstance(self.unique, int) or not 0 < self.unique <= len(self):
                 raise ValueError(f"unique: {shown(self.unique)} of {len(self)} latents")
-            scale = LatentScale.from_facts({"encoder": "", **facts, "shape": shape})
+            scale = LatentScale.from_facts(facts | {"shape": shape})
         super().__init__(
             mean=facts["mean"],
             deviation=facts["std"],

@@ -29,7 +29,7 @@ from pvvae.data.prepare.records import (
     sample_key,
     unit_lines,
 )
-from pvvae.data.prepare.settings import UNSTATED, PackSettings
+from pvvae.data.prepare.settings import PackSettings
 from pvvae.data.prepare.sources import Member, Source
 from pvvae.data.prepare.writing import AGAIN, UnitWork
 from pvvae.data.shards import tars
@@ -53,6 +53,7 @@ from pvvae.data.shards.samples import (
 )
 from pvvae.errors import ConfigError
 from pvvae.files import names_in, write_atomic, write_json
+from pvvae.stored.steps import upgraded
 
 # --- Writing the index
 
@@ -373,7 +374,8 @@ class FolderPacker:
                 )
             return None
         about = {name: there[name] for name in there if name not in ("sources", "fingerprint")}
-        if changed := differences(UNSTATED | about, UNSTATED | self.settings.plain()):
+        then, now = (upgraded("pack_settings", one) for one in (about, self.settings.plain()))
+        if changed := differences(then, now):
             raise ConfigError(f"{self.out}: holds another pack ({'; '.join(changed)}); {ANOTHER}")
         if index is not None and first is None:
             raise ConfigError(
@@ -565,15 +567,20 @@ class FolderPacker:
 
 def was_begun_with(out: Path, key: str = "fast_decode") -> bool:
     """Whether a pack was begun with this setting of its encoding; true for a new one."""
+    settings = _begun_settings(out)
+    return settings is None or bool(upgraded("pack_settings", settings)[key])
+
+
+def _begun_settings(out: Path) -> dict[str, Any] | None:
     for side in (out / "train", out / "held_out", out):
         if (index := read_index(side / PACKED_INDEX)) is not None:
-            return bool(index["settings"].get(key))
+            return dict(index["settings"])
         if (begun := side / UNFINISHED / SETTINGS).exists():
             with suppress(ConfigError):  # another call may just have finished the pack
-                return bool(read_object(begun).get(key))
+                return read_object(begun)
         for unit in read_units(side / RECORDS):
-            return bool((unit.settings or {}).get(key))
-    return True
+            return unit.settings or {}
+    return None
 
 
 def _place_of(path: Path) -> int | None:

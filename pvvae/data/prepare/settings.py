@@ -6,10 +6,9 @@ from typing import Annotated, Any, Literal, get_args
 from arch.ranges import Count, Length, Pixels, Range
 from pvvae.config import check_ranges
 from pvvae.errors import ConfigError
+from pvvae.stored.steps import UNSTATED
 
 Store = Literal["frames", "file", "video"]
-UNSTATED = {"enlarge": True, "fast_decode": False, "aligned_chroma": False}
-"""The values of settings that an index leaves out, because earlier releases lacked them."""
 ENCODING = ("fast_decode", "aligned_chroma")
 """The settings of re-encoded videos that a folder keeps, unless they are given."""
 SMALLEST = 16

@@ -14,13 +14,13 @@ from pathlib import Path
 import numpy as np
 
 from pvvae import formats
-from pvvae.config.reading import read_object
 from pvvae.data.shards import tars
 from pvvae.data.shards.index import BALL, PACKED_INDEX, ShardIndex
 from pvvae.data.shards.samples import Contents, Sample, Shard, columns_of, read_index, save_contents
 from pvvae.data.shards.tars import stored_digest
 from pvvae.errors import ConfigError
 from pvvae.files import write_json
+from pvvae.stored.steps import read
 from pvvae.toy.shapes import CLASSES, SIDE, draw
 
 MADE = "shapes.json"
@@ -36,10 +36,8 @@ def write_shapes(out: Path, *, clips: int, seed: int, shards: int, side: int = S
     Raises:
         ConfigError: if ``out`` holds something else, or cannot be written.
     """
-    made, path = {"clips": clips, "seed": seed, "shards": shards}, out / MADE
-    if side != SIDE:  # folders that were begun before there were others do not name it
-        made["side"] = side
-    there = formats.check(read_object(path), path) if path.is_file() else None
+    made, path = {"clips": clips, "seed": seed, "shards": shards, "side": side}, out / MADE
+    there = read("shapes", path) if path.is_file() else None
     if there != made and tars.shard_files(out):
         raise ConfigError(
             f"{out}: holds other clips ({there or 'of another command'}); choose another folder or "

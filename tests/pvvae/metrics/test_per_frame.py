@@ -16,7 +16,7 @@ def test_any_split_over_batches_gives_the_same_bits():
         parts.update(recon[batch], x[batch], observed=observed[batch])
     backwards.update(recon.flip(0), x.flip(0), observed=observed.flip(0))
     assert parts.compute() == whole.compute() == backwards.compute()
-    assert parts.num_clips == 9
+    assert len(parts.clips) == 9
 
 
 def test_frames_are_averaged_within_a_clip_first():

@@ -37,6 +37,13 @@ FIXTURES = {
     steps.without_options: ({"vae": {"job": "7"}}, {"vae": {"job": "7", "sbatch": []}}),
     steps.mirrored_sides: ({}, {"captions": None, "spares_sides": False}),
     steps.without_prefix: ({"vae.pad": 1, "mean": 2}, {"pad": 1, "mean": 2}),
+    steps.plain_packing: (
+        {"fast_decode": True},
+        {"enlarge": True, "fast_decode": True, "aligned_chroma": False},
+    ),
+    steps.usual_side: ({"clips": 2}, {"clips": 2, "side": 64}),
+    steps.distinct_latents: ({"count": 3}, {"count": 3, "unique": 3}),
+    steps.unknown_encoder: ({}, {"encoder": ""}),
 }
 TODAY = [
     ("run_config", {"stage": "generate", "class_shares": "data", "score_on": "test"}),
@@ -95,6 +102,11 @@ def test_times_of_training_are_used_only_if_all_outcomes_have_them():
     old, new = {"seconds": 9.0}, {"seconds": 8.0, "training_seconds": 5.0}
     assert [one["seconds"] for one in steps.timed_alike([old, new])] == [9.0, 8.0]
     assert steps.timed_alike([new]) == [{"seconds": 5.0}]
+
+
+def test_only_what_all_rows_have_measured_is_scored():
+    assert steps.measured_in_all([{"psnr": 1, "moving": 2}, {"psnr": 3}]) == ["psnr"]
+    assert steps.has_step_zero({"step_zero": 1}) and not steps.has_step_zero({"psnr": 1})
 
 
 def test_a_run_without_a_record_of_its_inputs_predates_fingerprints(tmp_path):
