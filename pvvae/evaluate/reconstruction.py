@@ -37,6 +37,7 @@ from pvvae.metrics.results import FRAME_PROTOCOL, PREDICTION_PROTOCOL, Value
 from pvvae.metrics.score_catalog import SCORES
 from pvvae.model import PredictiveVAE
 from pvvae.run.items import ItemRow
+from pvvae.stored.steps import measured_in_all
 from pvvae.toy import tracking
 from pvvae.vae.held_out_scores import POSITION, position_errors
 
@@ -312,7 +313,7 @@ def summarise(
     distance = rfvd("reconstruction")
     metrics |= (distance.values() if distance else {}) | _against_baselines(rows, seed=seed)
     for control in (UNTRAINED, PCA):
-        if all(f"{FEATURES}{control}" in row for row in rows):
+        if f"{FEATURES}{control}" in measured_in_all(rows):
             metrics |= _of_control(control, rows, rfvd(control), seed=seed)
     facts: dict[str, Any] = {
         "curves": {name: curve.frames for name, curve in curves.items()},
@@ -372,14 +373,14 @@ def _without_trivial(
 
 
 def _against_baselines(rows: Sequence[ItemRow], *, seed: int) -> dict[str, Value]:
-    """PCA, seam and motion scores, if all rows have them; an earlier release's rows may not."""
+    """PCA, seam and motion scores, if all rows have them."""
     found: dict[str, Value] = {}
-    if all("pca_psnr" in row for row in rows):
+    if "pca_psnr" in measured_in_all(rows):
         found |= _measured(row["pca_psnr"] for row in rows).values("pca_psnr", seed=seed)
         gains = (row["psnr"] - row["pca_psnr"] for row in rows)
         found |= _measured(gains).values("psnr_over_pca", seed=seed)
     for name, key in (("seam_ratio", "column_steps"), ("moving_error_ratio", "moving_errors")):
-        if all(key in row for row in rows):
+        if key in measured_in_all(rows):
             ratio = pooled_ratio(torch.stack([row[key].cpu() for row in rows]), seed=seed)
             found |= {} if ratio is None else {name: ratio}
     return found | predicted_motion(rows, seed=seed)

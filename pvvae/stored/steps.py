@@ -185,9 +185,15 @@ def unknown_encoder(facts: Stored) -> Stored:
     return {"encoder": ""} | facts
 
 
+def empty_parts(outcome: Stored) -> Stored:
+    """The first outcomes had fewer parts. Most of the later ones are still left out if empty."""
+    parts = ("hours", "shared", "times", "sweeps", "labels")
+    return {"scored": [], **{name: {} for name in parts}} | outcome
+
+
 STEPS: Mapping[Kind, Sequence[Callable[[Stored], Stored]]] = {
     "run_config": (equal_shares, first_windows, undivided),
-    "outcome": (undivided_outcome,),
+    "outcome": (undivided_outcome, empty_parts),
     "provenance": (warned_collapses, averages_from_start),
     "data_facts": (rgb_crops,),
     "clip_manifest": (own_rates, still_camera),

@@ -244,24 +244,24 @@ def read_outcome(path: Path) -> Outcome:
         arm = {name: str(plain["arm"][name]) for name in plain.pop("factors")}
         curves, hours = (
             {name: tuple((float(x), float(y)) for x, y in points) for name, points in told.items()}
-            for told in (plain["curves"], plain.get("hours", {}))
+            for told in (plain["curves"], plain["hours"])
         )
         shared = {
             name: None if ends is None else (float(ends[0]), float(ends[1]))
-            for name, ends in plain.get("shared", {}).items()
+            for name, ends in plain["shared"].items()
         }
         times = {
             stage: {name: float(value) for name, value in clocks.items()}
-            for stage, clocks in plain.get("times", {}).items()
+            for stage, clocks in plain["times"].items()
         }
         read = {"arm": arm, "curves": curves, "hours": hours, "shared": shared, "times": times}
-        sweeps = {stage: RateChoice.of(one) for stage, one in plain.get("sweeps", {}).items()}
+        sweeps = {stage: RateChoice.of(one) for stage, one in plain["sweeps"].items()}
         labels = {
             name: {key: str(words[key]) for key in ("label", "unit", "better")}
-            for name, words in plain.get("labels", {}).items()
+            for name, words in plain["labels"].items()
         }
         keys: dict[str, Any] = {**plain, **read, "sweeps": sweeps, "labels": labels}
-        keys["scored"] = tuple(map(str, plain.get("scored", ())))
+        keys["scored"] = tuple(map(str, plain["scored"]))
         return Outcome(**keys)
     except formats.NewerFormatError:
         raise

@@ -44,6 +44,11 @@ FIXTURES = {
     steps.usual_side: ({"clips": 2}, {"clips": 2, "side": 64}),
     steps.distinct_latents: ({"count": 3}, {"count": 3, "unique": 3}),
     steps.unknown_encoder: ({}, {"encoder": ""}),
+    steps.empty_parts: (
+        {"shared": {"psnr": None}},
+        {"scored": [], "shared": {"psnr": None}}
+        | {name: {} for name in ("hours", "times", "sweeps", "labels")},
+    ),
 }
 TODAY = [
     ("run_config", {"stage": "generate", "class_shares": "data", "score_on": "test"}),
