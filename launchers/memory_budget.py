@@ -2,7 +2,6 @@
 
 import argparse
 import ctypes
-import os
 import re
 import resource
 from contextlib import suppress
@@ -66,10 +65,8 @@ def room(budget: int | None) -> int:
 
     if (device := distributed.device()).type == "cuda":
         torch.cuda.empty_cache()
-        free: int | None = torch.cuda.mem_get_info(device)[0]
+        free = torch.cuda.mem_get_info(device)[0]
     else:
         free = available()
-    if free is None:
-        free = os.sysconf("SC_PHYS_PAGES") * os.sysconf("SC_PAGE_SIZE") // 2
     usable = int(USABLE_SHARE * free)
     return usable if budget is None else min(usable, budget - held())

@@ -99,7 +99,6 @@ do weight files. Many systems default to 1024."""
 LEAST_MAPS = 65530
 """Linux's default for vm.max_map_count."""
 MAPS = Path("/proc/sys/vm/max_map_count")
-MEMINFO = Path("/proc/meminfo")
 VERSION_1 = ("memory.limit_in_bytes", "memory.usage_in_bytes", "total_inactive_file")
 VERSION_2 = ("memory.max", "memory.current", "inactive_file")
 """What control groups call their limit, their use, and the cached files that they can give up."""
@@ -159,8 +158,6 @@ def limits(wanted: Wanted) -> Iterator[Finding]:
 def memory(wanted: Wanted) -> Iterator[Finding]:
     """Compare the node's available memory with what the run needs."""
     here = available()
-    if here is None:
-        return
     needed = wanted.host_bytes
     if needed is not None:  # batches that data workers read ahead lie there too
         from pvvae.data.loader import AHEAD  # with torch, which other checks do without
@@ -177,14 +174,11 @@ def memory(wanted: Wanted) -> Iterator[Finding]:
     )
 
 
-def available() -> int | None:
-    """The available host memory in bytes, within any cgroup limits; None if it is unknown."""
-    try:
-        lines = dict(line.split(":", 1) for line in MEMINFO.read_text().splitlines())
-        machine = int(lines["MemAvailable"].split()[0]) * 1024
-    except OSError, KeyError, ValueError:
-        return None
-    return min([machine, *group_room(group_folder()), *version_1_room()])
+def available() -> int:
+    """The available host memory in bytes, within any cgroup limits."""
+    import psutil  # the command line starts without it
+
+    return min([psutil.virtual_memory().available, *group_room(group_folder()), *version_1_room()])
 
 
 def group_room(folder: Path, names: tuple[str, str, str] = VERSION_2) -> Iterator[int]:

@@ -12,6 +12,7 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any
 
+import psutil
 from humanize import naturalsize
 
 from arch import registry
@@ -22,7 +23,7 @@ from arch.peers.diffusers import AnyDiffusersConfig, DiffusersConfig
 from launchers.doctor.config_requirements import wanted_by
 from launchers.doctor.file_system import locks, nearest
 from launchers.doctor.findings import Wanted
-from launchers.doctor.host import MEMINFO, available
+from launchers.doctor.host import available
 from launchers.doctor.installation import weights
 from launchers.jobs.command import ConsoleCommand
 from launchers.jobs.graph import Graph, Job
@@ -410,13 +411,8 @@ def memory_problems(job: JobCost, place: Place) -> Iterator[Problem]:
             is_certain=place.is_known and needed > whole,
         )
     host = job.processes * (job.cost.host_memory + (needed if device is None else 0))
-    if place.slurm is None and (free := available()) is not None and host > free:
+    if place.slurm is None and host > (free := available()):
         yield Problem(
             f"{name}: needs {gib(host)} of memory, and {gib(free)} are free; {remedy}",
-            is_certain=host > free + _free_swap(),
+            is_certain=host > free + psutil.swap_memory().free,
         )
-
-
-def _free_swap() -> int:
-    found = re.search(r"SwapFree:\s*(\d+)", MEMINFO.read_text())
-    return int(found[1]) * 1024 if found else 0

@@ -9,7 +9,6 @@ import os
 import time
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
-from pathlib import Path
 from typing import Any
 
 TOLERANCE = 0.5
@@ -31,11 +30,8 @@ def in_words(times: Mapping[str, Any]) -> str:
     return f"{busy}: too busy to compare" if is_crowded(times) else busy
 
 
-STAT = Path("/proc/stat")
-IDLE = (3, 4)
-"""Places of idle and iowait among the times of a processor (proc(5))."""
-GUEST = 8
-"""Index of the first guest time, which the earlier fields include already (proc(5))."""
+NO_WORK = ("idle", "iowait", "guest", "guest_nice")
+"""A processor's times that are no work, or that the others include already (proc(5))."""
 SPREAD = (5.0, 95.0)
 """The percentiles reported as the spread of timings. Ours: a single slow round should not count."""
 
@@ -46,7 +42,7 @@ class Moment:
 
     wall: float
     machine: float
-    """Processor seconds of all programs; NaN where the system does not say."""
+    """Processor seconds of all programs."""
     own: float
 
 
@@ -71,19 +67,11 @@ class Load:
 
 def moment() -> Moment:
     """Read the wall clock, and the CPU time used by the machine and by this process."""
-    own = os.times()
-    return Moment(
-        wall=time.perf_counter(),
-        machine=machine_seconds(STAT.read_text()) if STAT.exists() else float("nan"),
-        own=own.user + own.system,
-    )
+    import psutil  # the command line starts without it
 
-
-def machine_seconds(stat: str) -> float:
-    """Seconds that all cores together were busy, from the text of /proc/stat."""
-    ticks = [int(word) for word in stat.split("\n", 1)[0].split()[1:]][:GUEST]
-    busy = sum(value for place, value in enumerate(ticks) if place not in IDLE)
-    return busy / os.sysconf("SC_CLK_TCK")
+    own, times = os.times(), psutil.cpu_times()._asdict()
+    busy = sum(seconds for name, seconds in times.items() if name not in NO_WORK)
+    return Moment(wall=time.perf_counter(), machine=busy, own=own.user + own.system)
 
 
 def busy_cores(began: Moment, ended: Moment) -> float:

@@ -4,10 +4,10 @@ The other processes do not exist: :func:`pvvae.engine.pretend`.
 """
 
 import dataclasses
-import os
 from dataclasses import dataclass
 from pathlib import Path
 
+import psutil
 import torch
 
 from pvvae.data.schedule import Bucket, Schedule
@@ -116,7 +116,7 @@ def _share(stage: Stage, schedule: Schedule, step: int) -> StepShare:
 
 def _check_memory(stage: Stage) -> None:
     needed = BUILDING * FP32 * sum(sizes.total for sizes, _ in stage.engines.values())
-    free = os.sysconf("SC_AVPHYS_PAGES") * os.sysconf("SC_PAGE_SIZE")
+    free = psutil.virtual_memory().available
     if needed > free:
         raise ConfigError(
             f"a dry run of this stage needs about {needed / GB:.0f} GB of memory, and "

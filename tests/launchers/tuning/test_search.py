@@ -1,7 +1,9 @@
 import json
 from dataclasses import replace
 from pathlib import Path
+from types import SimpleNamespace
 
+import psutil
 import pytest
 import torch
 
@@ -98,7 +100,7 @@ def test_without_a_gpu_it_says_so_and_tries_nothing_that_cannot_fit(scripted, mo
     words = ["plan", str(CONFIG), *SMALL, "run=runs/a", "--measure"]
     with monkeypatch.context() as full:
         full.setattr(problems, "available", lambda: 2**10)
-        full.setattr(problems, "_free_swap", lambda: 0)
+        full.setattr(psutil, "swap_memory", lambda: SimpleNamespace(free=0))
         assert cli.main(words) == 2
     (line,) = capsys.readouterr().err.splitlines()
     assert "no GPU here, and on CPUs it needs" in line and "on a GPU node" in line

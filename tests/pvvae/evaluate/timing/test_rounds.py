@@ -2,16 +2,16 @@
 
 import os
 
+import psutil
 import pytest
 
-from pvvae.evaluate.timing.rounds import Load, Moment, busy_cores, machine_seconds, spread
-
-TICK = os.sysconf("SC_CLK_TCK")
+from pvvae.evaluate.timing.rounds import Load, Moment, busy_cores, moment, spread
 
 
-def test_idle_and_guest_time_is_no_work():
-    line = " ".join(str(TICK * k) for k in (1, 2, 3, 100, 50, 4, 5, 6, 70, 80))
-    assert machine_seconds(f"cpu  {line}\ncpu0 1 2 3\n") == 1 + 2 + 3 + 4 + 5 + 6
+def test_idle_and_guest_time_is_no_work(monkeypatch):
+    times = psutil.cpu_times()._make([1, 2, 3, 100, 50, 4, 5, 6, 70, 80])
+    monkeypatch.setattr(psutil, "cpu_times", lambda: times)
+    assert moment().machine == 1 + 2 + 3 + 4 + 5 + 6
 
 
 def test_own_work_is_not_the_others():

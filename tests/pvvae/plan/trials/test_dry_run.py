@@ -1,7 +1,9 @@
 """What a dry run refuses, and the data that it makes up; test_dry_run.py of launchers runs it."""
 
 from pathlib import Path
+from types import SimpleNamespace
 
+import psutil
 import pytest
 
 from pvvae.data.latents.shards import LatentDataset
@@ -10,7 +12,6 @@ from pvvae.data.shards.index import ShardIndex
 from pvvae.data.shards.sizes import require_size
 from pvvae.errors import ConfigError
 from pvvae.plan.trials import dry_run
-from pvvae.plan.trials import dry_run as dry_run_module
 from pvvae.plan.trials.synthetic_data import made_up_clips, made_up_latents
 from tests.pvvae.plan.stages import config_of, stage
 
@@ -18,7 +19,7 @@ from tests.pvvae.plan.stages import config_of, stage
 def test_too_little_memory_is_said_before_anything_is_built(
     monkeypatch: pytest.MonkeyPatch, tmp_path: Path
 ) -> None:
-    monkeypatch.setattr(dry_run_module.os, "sysconf", lambda name: 1)
+    monkeypatch.setattr(psutil, "virtual_memory", lambda: SimpleNamespace(available=1))
     name = "tiny/vit/predictive.yaml"
     with pytest.raises(
         ConfigError, match=r"needs about 0 GB of memory, and 0 GB are free; `pvvae pl"
