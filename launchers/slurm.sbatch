@@ -208,7 +208,9 @@ container_words() { # sets `container` to the words between srun and a command; 
 }
 
 ask_for_driver() { # Pyxis adds the host's driver only if asked to, and fails if the node has none
-    if [[ ! -e /dev/nvidiactl && -z $SLURM_JOB_GPUS$SLURM_STEP_GPUS ]]; then
+    local gpus=$SLURM_JOB_GPUS # a batch job inherits the GPUs of the step that submitted it
+    [ "$ENVIRONMENT" = BATCH ] || gpus+=$SLURM_STEP_GPUS
+    if [[ ! -e /dev/nvidiactl && -z $gpus ]]; then
         export NVIDIA_VISIBLE_DEVICES=void
         return
     fi

@@ -201,7 +201,8 @@ def recover_devices(given: str | None, launcher_words: Sequence[str]) -> None:
         if len(slots) > len(allowed) or (names_slots and not set(slots) <= set(allowed)):
             raise ConfigError(
                 f"{VISIBLE}={given}: the options of deepspeed ask for the GPUs {','.join(slots)}; "
-                "leave out --num_gpus, --include and --exclude, or unset the variable"
+                "leave out --num_gpus, --include and --exclude, lower a hostfile's slots, or unset "
+                "the variable"
             )
         if names_slots:
             return
@@ -209,18 +210,27 @@ def recover_devices(given: str | None, launcher_words: Sequence[str]) -> None:
     settle_accelerator()
 
 
-def recover_remote_devices(given: str | None) -> None:
+def recover_remote_devices(given: str | None, *, asked: str | None = None) -> None:
     """As :func:`recover_devices`, on a machine that a ``deepspeed`` command has reached by ssh.
 
     That command does not pass its own list on, and takes the first GPUs of each machine.
 
     Args:
         given: the value of VISIBLE that this machine gave to DeepSpeed's launcher.
+        asked: its value for that command, if the command runs on this machine too.
 
     Raises:
-        ConfigError: if the run would take only some of the GPUs, and nothing says which.
+        ConfigError: if the run would take other GPUs than those asked for, or only some of them
+            while nothing says which.
     """
     slots = os.environ.get(VISIBLE, "").split(",")
+    is_passed_on = bool({GIVEN, FORWARDED} & os.environ.keys())
+    if asked is not None and not is_passed_on and not set(slots) <= set(asked.split(",")):
+        raise ConfigError(
+            f"{VISIBLE}={asked}: deepspeed does not pass it on, and its hostfile would take the "
+            f"GPUs {','.join(slots)}; set {GIVEN}={asked} in its place, and give each machine as "
+            "many slots"
+        )
     are_named = slots != [str(number) for number in range(len(slots))]
     recover_devices(given, ["--include"] if are_named else [])
     if are_named or {GIVEN, FORWARDED} & os.environ.keys() or not shutil.which("nvidia-smi"):

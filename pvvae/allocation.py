@@ -6,9 +6,11 @@ TCP. Neither says so, and the job holds its GPUs all the while. Stages and the d
 
 import ctypes
 import os
+import re
 from collections.abc import Mapping
 from contextlib import suppress
 from pathlib import Path
+from typing import NamedTuple
 
 from pvvae.accelerator import GIVEN, VISIBLE
 from pvvae.errors import ConfigError
@@ -43,7 +45,7 @@ HIDDEN = ("", "-1")
 """Values of CUDA_VISIBLE_DEVICES with which a user asks for the CPU."""
 NO_GPU = (*HIDDEN, "NoDevFiles")
 """Values of CUDA_VISIBLE_DEVICES that select no GPU. Slurm sets the last one."""
-SLURM_LISTS, SLURM_COUNT = ("SLURM_STEP_GPUS", "SLURM_JOB_GPUS"), "SLURM_GPUS_ON_NODE"
+STEP_GPUS, JOB_GPUS, SLURM_COUNT = "SLURM_STEP_GPUS", "SLURM_JOB_GPUS", "SLURM_GPUS_ON_NODE"
 JOB_IDS = ("SLURM_JOB_ID", "PBS_JOBID", "LSB_JOBID")
 """Variables that mark a job of Slurm, PBS or LSF."""
 DEVICE_FILES = Path("/dev")
@@ -59,7 +61,9 @@ def gpus_of_job(environment: Mapping[str, str]) -> str | None:
     visible = environment.get(VISIBLE)
     if visible in HIDDEN:
         return None
-    for name in SLURM_LISTS:
+    # A batch job without GPUs may have inherited those of the step that submitted it.
+    is_cpu_job = environment.get("ENVIRONMENT") == "BATCH" and not environment.get(JOB_GPUS)
+    for name in () if is_cpu_job else (STEP_GPUS, JOB_GPUS):
         if environment.get(name):
             return f"{name}={environment[name]}"
     if (count := environment.get(SLURM_COUNT, "0")) not in ("", "0"):
@@ -91,6 +95,16 @@ VERBS_REMEDY = (
     "install Debian's libibverbs1 and ibverbs-providers, or rdma-core, in the image or on the "
     "nodes, and let a container see /dev/infiniband; with NCCL_IB_DISABLE=1 the job uses TCP"
 )
+PLUGIN = "libnccl-net.so"
+"""The plugin that NCCL loads unasked, and through which it uses other networks, such as EFA."""
+PLUGIN_REMEDY = (
+    "install the network's plugin, such as aws-ofi-nccl, and put it into LD_LIBRARY_PATH or name "
+    "it in NCCL_NET_PLUGIN; with NCCL_IB_DISABLE=1 the job uses TCP"
+)
+INFINIBAND, ETHERNET, OTHER = "InfiniBand", "Ethernet", "other"
+"""The link layers of ports. NCCL drives the first two itself."""
+ACTIVE_PORTS = re.compile(r"(?P<active>\d+) of (?P<all>\d+ \w+) ports are active")
+"""Matches the text of :class:`Ports`, by which a job compares its nodes."""
 
 
 def spans_nodes(environment: Mapping[str, str]) -> bool:
@@ -101,19 +115,38 @@ def spans_nodes(environment: Mapping[str, str]) -> bool:
     return size != "1" and environment.get("SLURM_STEP_NUM_NODES", "1") != "1"
 
 
-def infiniband_ports(adapters: Path) -> list[bool]:
-    """For each port of the adapters in this folder, whether it is active."""
-    found = []
+class Ports(NamedTuple):
+    """The ports of a node that have one link layer."""
+
+    layer: str
+    active: int
+    total: int
+
+    def __str__(self) -> str:
+        return f"{self.active} of {self.total} {self.layer} ports are active"
+
+
+def fabric_ports(adapters: Path) -> Ports | None:
+    """The ports of the adapters in this folder that are meant for training; None without any.
+
+    Beside InfiniBand or another fabric, Ethernet ports usually serve storage or management.
+    """
+    found: dict[str, list[bool]] = {INFINIBAND: [], OTHER: [], ETHERNET: []}
     for port in sorted(adapters.glob("*/ports/*")):
         with suppress(OSError):  # an adapter that is being reset does not answer
-            found.append("ACTIVE" in (port / "state").read_text())
-    return found
+            file = port / "link_layer"
+            layer = file.read_text().strip() if file.exists() else INFINIBAND
+            found.get(layer, found[OTHER]).append("ACTIVE" in (port / "state").read_text())
+    return next((Ports(layer, sum(up), len(up)) for layer, up in found.items() if up), None)
 
 
-def declines_infiniband() -> bool:
-    """Whether the user has told NCCL to use another network."""
-    is_disabled = os.environ.get("NCCL_IB_DISABLE", "0").strip() not in ("", "0")
-    return is_disabled or os.environ.get("NCCL_NET", "").lower() == "socket"
+def chosen_network() -> str | None:
+    """The variable and its value with which the user has told NCCL to use another network."""
+    unchosen = {"NCCL_IB_DISABLE": "0", "NCCL_NET": "ib", "NCCL_NET_PLUGIN": "none"}
+    for name, usual in unchosen.items():
+        if (value := os.environ.get(name, "").strip()).lower() not in ("", usual):
+            return f"{name}={value}"
+    return None
 
 
 def verbs_fault() -> str | None:
@@ -142,9 +175,27 @@ def _count_adapters(library: ctypes.CDLL) -> int | None:
     return count.value
 
 
-def unused_infiniband(adapters: Path) -> str | None:
-    """Why NCCL would send over TCP although this node has active ports; None if it would not."""
-    active = sum(infiniband_ports(adapters))
-    if not active or declines_infiniband() or (fault := verbs_fault()) is None:
+def _has_plugin() -> bool:
+    with suppress(OSError):
+        return bool(ctypes.CDLL(PLUGIN))
+    return False
+
+
+def unused_fabric(adapters: Path) -> tuple[str, str] | None:
+    """Why NCCL would send over TCP although this node has active ports, and the remedy."""
+    ports = fabric_ports(adapters)
+    if ports is None or not ports.active or chosen_network():
         return None
-    return f"this node has active InfiniBand ports, but {fault}, so NCCL would fall back to TCP"
+    if ports.layer != INFINIBAND and _has_plugin():
+        return None
+    if ports.layer == OTHER:
+        kind, fault, remedy = "RDMA", f"they need a plugin ({PLUGIN})", PLUGIN_REMEDY
+    elif found := verbs_fault():
+        kind, fault, remedy = (
+            INFINIBAND if ports.layer == INFINIBAND else "RoCE",
+            found,
+            VERBS_REMEDY,
+        )
+    else:
+        return None
+    return f"this node has active {kind} ports, but {fault}, so NCCL would fall back to TCP", remedy

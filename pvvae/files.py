@@ -251,14 +251,15 @@ class _Written:
     write: Callable[[bytes], int]
 
 
-def is_on(file_system: str, path: Path | int) -> bool:
-    """Whether a path, or an open file's descriptor, is on a file system such as "tmpfs"."""
+def is_on(kind: str, path: Path | int) -> bool:
+    """Whether a path or a descriptor is on a file system, or a mount option, such as "tmpfs"."""
     import psutil
 
     device = os.stat(path).st_dev
     for mount in psutil.disk_partitions(all=True):
+        is_kind = kind == mount.fstype or kind in mount.opts.split(",")
         with suppress(OSError):  # a mount that we may not look at
-            if mount.fstype == file_system and os.stat(mount.mountpoint).st_dev == device:
+            if is_kind and os.stat(mount.mountpoint).st_dev == device:
                 return True
     return False
 

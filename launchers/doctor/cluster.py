@@ -8,13 +8,7 @@ import torch
 
 from launchers.doctor.findings import Finding, Wanted, in_bytes, register_check
 from launchers.slurm.client import configuration, default_partition, requeues_by_default
-from pvvae.allocation import (
-    ADAPTERS,
-    VERBS_REMEDY,
-    declines_infiniband,
-    infiniband_ports,
-    unused_infiniband,
-)
+from pvvae.allocation import ADAPTERS, chosen_network, fabric_ports, unused_fabric
 from pvvae.errors import ConfigError
 
 LOCKED = 2**30
@@ -26,24 +20,24 @@ def infiniband(wanted: Wanted) -> Iterator[Finding]:
     """Check a GPU node's InfiniBand ports, library and locked memory. Only several nodes fail."""
     if not torch.cuda.is_available():
         return
-    if declines_infiniband():
-        yield Finding(name="infiniband", found="NCCL has been told to use TCP", right=None)
-        return
-    ports = infiniband_ports(ADAPTERS)
-    active = sum(ports)
-    fault = False if wanted.nodes > 1 else None
-    if not active:
+    ports, fault = fabric_ports(ADAPTERS), False if wanted.nodes > 1 else None
+    if chosen := chosen_network():
+        is_tcp = chosen.startswith("NCCL_IB_DISABLE") or chosen.lower().endswith("=socket")
+        if is_tcp or not ports or not ports.active:
+            yield Finding(name="infiniband", found=f"{chosen} chooses the network", right=None)
+            return
+    if ports is None or not ports.active:
         yield Finding(
             name="infiniband",
-            found=f"none of {len(ports)} ports is active" if ports else "no adapter",
+            found=str(ports or "no adapter"),
             right=fault if ports else None,
-            advice="between nodes NCCL will use TCP, which is slower",
+            advice="between nodes NCCL will use a slower network",
         )
         return
-    if unused := unused_infiniband(ADAPTERS):
-        yield Finding(name="infiniband", found=unused, right=fault, advice=VERBS_REMEDY)
+    if unused := unused_fabric(ADAPTERS):
+        yield Finding(name="infiniband", found=unused[0], right=fault, advice=unused[1])
     else:
-        yield Finding(name="infiniband", found=f"{active} of {len(ports)} ports are active")
+        yield Finding(name="infiniband", found=str(ports))
     limit = resource.getrlimit(resource.RLIMIT_MEMLOCK)[0]
     found = "unlimited" if limit == resource.RLIM_INFINITY else in_bytes(limit)
     if limit == resource.RLIM_INFINITY or limit >= LOCKED:

@@ -1,6 +1,5 @@
 """The file system of the run folder: locks, renames, its rate, and what is free."""
 
-import fcntl
 import os
 import shutil
 import tempfile
@@ -10,6 +9,7 @@ from contextlib import suppress
 from pathlib import Path
 
 from launchers.doctor.findings import Finding, Wanted, in_bytes, register_check
+from pvvae.run.locks import is_local, lock
 
 PIECE = 2**22
 """Bytes written at a time. Ours: large enough for a network file system."""
@@ -56,13 +56,22 @@ def locks(folder: Path) -> Iterator[Finding]:
     path = folder / "lock"
     with path.open("a") as one, path.open("a") as other:
         try:
-            fcntl.flock(one, fcntl.LOCK_EX | fcntl.LOCK_NB)
-            fcntl.flock(other, fcntl.LOCK_EX | fcntl.LOCK_NB)
+            lock(one)
+            lock(other)
             found, right = "two at once got the same lock", False
         except BlockingIOError:
             found, right = "flock keeps others out", True
         except OSError as error:
             found, right = f"no file locks ({error.strerror})", False
+    if right and is_local(folder):
+        yield Finding(
+            name="file locks",
+            found="this mount keeps them within a node",
+            right=None,
+            advice="runs are safe, but two nodes must not prepare one folder; have it mounted with "
+            "locks for all nodes (Lustre: -o flock)",
+        )
+        return
     yield Finding(
         name="file locks",
         found=found,

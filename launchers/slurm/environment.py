@@ -14,6 +14,7 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import Any
 
+from pvvae.accelerator import CHOSEN
 from pvvae.errors import ConfigError, quoted
 from pvvae.launch import python_module
 
@@ -37,6 +38,23 @@ REQUESTS = (
 """Prefixes of the variables that srun reads as options. A job that another job submitted inherits
 that one's variables, which contradict its own. Without them, a step gets all of its job's
 resources. The batch script has the same list."""
+
+ACCESS = ("SLURM_CONF", "SLURM_CLUSTERS", "SLURM_JWT")
+"""Prefixes of the variables that say how to reach Slurm, and so belong to no job."""
+
+
+def submitted_environment() -> dict[str, str]:
+    """This process's variables, without those that a job must not inherit from its submitter.
+
+    Slurm overwrites only some of those that describe a job. A login node usually has no GPU, so its
+    choice of accelerator must not reach the job either.
+    """
+    dropped = "SLURM_" if "SLURM_JOB_ID" in os.environ else REQUESTS
+    return {
+        name: value
+        for name, value in os.environ.items()
+        if name != CHOSEN and (name.startswith(ACCESS) or not name.startswith(dropped))
+    }
 
 
 def environment_variables(slurm: Mapping[str, Any]) -> dict[str, str]:

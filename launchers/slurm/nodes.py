@@ -17,6 +17,7 @@ from launchers.slurm.client import (
     amounts_in,
     gpus_of_node,
     hostnames,
+    if_known,
     job_fields,
     node_names,
     patiently,
@@ -25,34 +26,47 @@ from launchers.slurm.client import (
 from launchers.slurm.environment import REQUESTS, container_words, exclusion_left_to_host
 from launchers.slurm.queue import DESK
 from pvvae.accelerator import GIVEN, VISIBLE, settle_accelerator
-from pvvae.allocation import HIDDEN
+from pvvae.allocation import ACTIVE_PORTS, HIDDEN
 from pvvae.config.reading import read_json
 from pvvae.denoiser.config import DenoiserTrainingConfig
 from pvvae.errors import ConfigError, one_line
 from pvvae.files import names_in, write_text
 from pvvae.run.declarations import interface_of
+from pvvae.run.processes import STOP_FILE_VARIABLE
 from pvvae.vae.config import VAETrainingConfig
 
 SWITCH = "PVVAE_DOCTOR"
 """Setting this variable to 0 skips the check of a job's nodes. ``slurm.doctor: false`` sets it."""
 PROCESSES = "PVVAE_PROCESSES"
 """The number of processes that a job starts on each node."""
-EXAMINE = (
-    '"$0" -m pvvae.launch launchers doctor "$@" --json '
-    '> "$PVVAE_FOUND/$SLURMD_NODENAME.json"; exit 0'
-)
+LISTEN = f"""ended=; trap 'ended=1; : >> "${STOP_FILE_VARIABLE}"' TERM"""
+"""The first line of the scripts on the nodes. When a preempted job's grace time begins, Slurm sends
+SIGTERM only to its steps, and with control groups only to these shells."""
+EXAMINE = f"""\
+{LISTEN}
+"$0" -m pvvae.launch launchers doctor "$@" --json > "$PVVAE_FOUND/$SLURMD_NODENAME.json"
+exit 0
+"""
 """The script that runs ``pvvae doctor`` on each node and writes one file for each. It always exits
 with 0, so that one node's fault does not end the other nodes' checks."""
+DEAF = (
+    "import os, signal, sys; signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGTERM]); "
+    "os.execv(sys.executable, [sys.executable, *sys.argv[1:]])"
+)
+"""Starts Python with SIGTERM blocked, at which DeepSpeed's launcher would leave its processes only
+30 seconds. Ours unblock it."""
 LAUNCH = f"""\
-ended=; trap ended=1 TERM
+{LISTEN}
 [ -z "${{{VISIBLE}+x}}" ] || export {GIVEN}="${VISIBLE}"
-"$0" -m {LAUNCHER} --node_rank "$SLURM_NODEID" "$@"; status=$?
+"$0" -c '{DEAF}' -m {LAUNCHER} --node_rank "$SLURM_NODEID" "$@" &
+while kill -0 $! 2>/dev/null; do wait $!; done
+wait $!; status=$?
 [ $status = 0 ] || [ -n "$ended" ] || echo "$SLURMD_NODENAME $status" >> "$PVVAE_FAILED"
 exit $status
 """
 """The script that starts DeepSpeed's launcher on each node with Slurm's GPUs, and logs failures.
-It outlives SIGTERM, since Slurm would otherwise kill the processes before they have saved. A node
-that was told to end has not failed."""
+The launcher runs in the background, because a shell handles no signal while it waits for a command.
+A node that was told to end has not failed."""
 PATIENCE = 600.0
 """Seconds that the nodes have to answer. Ours: the doctor takes ten, but importing torch can take
 minutes when all nodes read one file system at once, which is no node's fault."""
@@ -86,6 +100,15 @@ def current_job() -> str:
     if "SLURM_JOB_ID" not in os.environ:
         raise ConfigError("not in a Slurm job; give: sbatch launchers/slurm.sbatch CONFIG")
     return os.environ["SLURM_JOB_ID"]
+
+
+def forget_inherited_array() -> None:
+    """Drop the variables of an array's task if they are those of the job that submitted this."""
+    if {"SLURM_JOB_ID", "SLURM_ARRAY_TASK_ID"} <= os.environ.keys():
+        fields = if_known(lambda: job_fields(os.environ["SLURM_JOB_ID"]), {})
+        if fields and "ArrayJobId" not in fields:
+            for name in [name for name in os.environ if name.startswith("SLURM_ARRAY_")]:
+                del os.environ[name]
 
 
 def job_nodes() -> list[str]:
@@ -125,9 +148,9 @@ def _script_words(script: str) -> list[str]:
 
 
 def node_environment(run: Path) -> dict[str, str]:
-    """The variables that tell the scripts on the nodes where to write their findings."""
-    desk = (run / DESK).resolve()
-    return {"PVVAE_FOUND": str(desk / "found"), "PVVAE_FAILED": str(desk / "failed_now")}
+    """The variables that tell the scripts on the nodes where to write findings and requests."""
+    names = {"PVVAE_FOUND": "found", "PVVAE_FAILED": "failed_now", STOP_FILE_VARIABLE: "stop"}
+    return {variable: str((run / DESK).resolve() / name) for variable, name in names.items()}
 
 
 def step_environment(more: Mapping[str, str]) -> dict[str, str]:
@@ -175,6 +198,8 @@ def examine_nodes(
             process.wait(ENDING)
         except subprocess.TimeoutExpired:
             process.kill()
+    if "stop" in names_in(folder.parent):  # the signal may have ended the doctor
+        return {}
     names_in(folder)  # other nodes have written them
     found = {node: _read(folder / f"{node}.json", late=late) for node in nodes}
     for text in told_of(found):
@@ -207,11 +232,27 @@ def wrong_nodes(found: Mapping[str, Sequence[Mapping[str, Any]]]) -> dict[str, s
         for node, findings in found.items()
     }
     times = Counter(name for names in wrong.values() for name in names)
-    return {
+    return _lacking_ports(found) | {
         node: f"{name}: {why}"
         for node, names in wrong.items()
         for name, why in list(names.items())[::-1]
         if times[name] < len(found) or (len(found) == 1 and name in OWN)
+    }
+
+
+def _lacking_ports(found: Mapping[str, Sequence[Mapping[str, Any]]]) -> dict[str, str]:
+    """The nodes with fewer active ports than another of the same kind, which they would slow."""
+    counts = {
+        node: ports
+        for node, findings in found.items()
+        for each in findings
+        if (ports := ACTIVE_PORTS.fullmatch(each["found"]))
+    }
+    return {
+        node: f"infiniband: {own[0]}, but {other['active']} on {name}"
+        for node, own in counts.items()
+        for name, other in counts.items()
+        if own["all"] == other["all"] and int(own["active"]) < int(other["active"])
     }
 
 

@@ -21,7 +21,7 @@ from pvvae.files import find_below
 from pvvae.run.completeness import lost_file, lost_weights
 from pvvae.run.declarations import stage_order
 from pvvae.run.folder import NewestMetrics, is_finished, read_config, runs_below
-from pvvae.run.locks import lock
+from pvvae.run.locks import is_held_elsewhere, lock
 from pvvae.run.outdated import why_outdated
 from pvvae.run.progress import PROGRESS_FILE, ItemProgress
 from pvvae.study.outcomes import is_any_complete
@@ -316,7 +316,7 @@ def is_locked(run: Path) -> bool:
         return True
     except OSError:
         return False
-    return False
+    return is_held_elsewhere(run / ".lock")
 
 
 def _values(line: Mapping[str, Any]) -> str:

@@ -36,6 +36,7 @@ OURS: dict[str, tuple[str, dict[Any, Any] | None]] = {
     "bf16.enabled": ("engine.precision", {True: "bf16", False: "fp32"}),
     "bfloat16.enabled": ("engine.precision", {True: "bf16", False: "fp32"}),
     "communication_data_type": ("engine.reduce_precision", {"fp32": "fp32", "bf16": None}),
+    "deterministic_mode": ("engine.deterministic", {True: True, False: False}),
     "gradient_clipping": ("engine.gradient_clipping", None),
     "optimizer.type": ("optimizer.name", {"adamw": "adamw", "adam": "adamw"}),
     **{
@@ -298,6 +299,11 @@ def _translated(path: str, value: Any) -> dict[str, Any]:
             kind = int if key.endswith("_elements") else list if key.endswith("betas") else float
             return {key: _as_type(value, kind)}
         value = value.lower() if isinstance(value, str) else value
+        if (path, value) == ("optimizer.type", "muon"):
+            raise ValueError(
+                "our Muon takes other parameters; remove the section optimizer, and set "
+                "optimizer.name=muon"
+            )
         if (value := "adam" if value in ADAMS else value) not in list(values):
             raise ValueError(f"must be {' or '.join(map(json.dumps, values))}; our key is {key}")
         return {key: values[value]}

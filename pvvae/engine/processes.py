@@ -164,8 +164,8 @@ def _check_network() -> None:
     """Fail instead of silently sending gradients over TCP, where the nodes have InfiniBand."""
     if not (torch.cuda.is_available() and allocation.spans_nodes(os.environ)):
         return
-    if fault := allocation.unused_infiniband(allocation.ADAPTERS):
-        raise ConfigError(f"{socket.gethostname()}: {fault}; {allocation.VERBS_REMEDY}")
+    if fault := allocation.unused_fabric(allocation.ADAPTERS):
+        raise ConfigError(f"{socket.gethostname()}: {'; '.join(fault)}")
 
 
 def pretend(processes: int) -> None:

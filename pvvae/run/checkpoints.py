@@ -25,7 +25,7 @@ from pvvae.distributed.collectives import alive
 from pvvae.errors import ConfigError
 from pvvae.files import is_folder, names_in, raise_if_unwritable, size_of
 from pvvae.outages import OutageError, given_up, passing_fault, waited, waiting
-from pvvae.run.completeness import MANIFEST, missing_part
+from pvvae.run.completeness import CHECKPOINT, MANIFEST, missing_part
 from pvvae.run.folder import ABANDONED, checkpoint_folders, step_of_folder
 from pvvae.run.readers import is_needed
 
@@ -66,6 +66,8 @@ def damage(path: Path) -> str | None:
         return f"no readable {MANIFEST}"
     if manifest["step"] != step_of_folder(path):
         return f"its {MANIFEST} is of step {manifest['step']}"
+    if (known := _verified.get(path.resolve())) and known == _stamps(path):
+        return None
     for name, (size, digest) in manifest["files"].items():
         part = path / name
         if (found := size_of(part)) is None:
@@ -74,6 +76,36 @@ def damage(path: Path) -> str | None:
             return f"{name} is not what was written"
         alive()
     return None
+
+
+_verified: dict[Path, list[tuple[str, int, int]]] = {}
+"""The checkpoints that :func:`verify_once` has found sound, with the stamps of their files."""
+
+
+def verify_once(path: Path) -> bool:
+    """Hash a checkpoint, or a run's newest, on the main process for all; a collective call.
+
+    Until one of its files changes, no process hashes it again.
+
+    Returns:
+        Whether there is a sound one. Whoever loads it reports any damage.
+    """
+
+    def verify() -> dict[Path, list[tuple[str, int, int]]]:
+        is_one = CHECKPOINT.fullmatch(path.name)
+        for one in [path] if is_one else reversed(checkpoint_folders(path / "checkpoints")):
+            if damage(one) is None:
+                return {one.resolve(): _stamps(one)}
+        return {}
+
+    found = distributed.from_main(verify)
+    _verified.update(found)
+    return bool(found)
+
+
+def _stamps(path: Path) -> list[tuple[str, int, int]]:
+    files = ((str(p.relative_to(path)), p.stat()) for p in path.rglob("*") if p.is_file())
+    return sorted((name, facts.st_size, facts.st_mtime_ns) for name, facts in files)
 
 
 def _is_manifest(data: dict[str, Any]) -> bool:

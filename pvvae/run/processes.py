@@ -16,7 +16,7 @@ from typing import IO
 from pvvae import distributed
 from pvvae.errors import ConfigError
 from pvvae.outages import waiting
-from pvvae.run.locks import lock, unlock
+from pvvae.run.locks import is_held_elsewhere, lock, sign, signature, unlock
 
 LIFELINE_VARIABLE = "PVVAE_LIFELINE"
 PATIENCE = 15.0  # seconds; ours: longer than a killed run's processes take to notice
@@ -83,7 +83,7 @@ def lock_folder(folder: Path, *, patience: float = PATIENCE) -> IO[str]:
     """
     try:
         folder.mkdir(parents=True, exist_ok=True)
-        file = (folder / ".lock").open("a")
+        file = (path := folder / ".lock").open("a")
     except OSError as error:
         raise ConfigError(
             f"{folder}: cannot be written ({error.strerror}); choose another run=..."
@@ -91,13 +91,17 @@ def lock_folder(folder: Path, *, patience: float = PATIENCE) -> IO[str]:
     deadline = time.monotonic() + patience
     while True:
         try:
+            if is_held_elsewhere(path):
+                raise BlockingIOError
             lock(file)
+            sign(file)
             return file
         except BlockingIOError:
             if time.monotonic() > deadline:
+                where = f" on {holder}" if (holder := signature(path)) else ""
                 raise ConfigError(
-                    f"{folder}: another process is writing this run; wait for it, or stop it "
-                    "first (`pvvae status` shows how far it is)"
+                    f"{folder}: another process is writing this run{where}; wait for it, or stop "
+                    "it first (`pvvae status` shows how far it is)"
                 ) from None
             time.sleep(0.1)
         except OSError as error:  # some network disks have none
@@ -114,7 +118,10 @@ def unlock_folder(file: IO[str]) -> None:
     Closing the file is not enough, because forked data loaders keep their copies of it open.
     """
     with file, suppress(OSError):  # a network disk may have lost the lock already
-        unlock(file)
+        try:
+            file.truncate(0)
+        finally:
+            unlock(file)
 
 
 # --- Requests to stop

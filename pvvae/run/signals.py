@@ -259,6 +259,19 @@ def deepspeed_program() -> Process | None:
     return None
 
 
+def deepspeed_caller(launcher: Process) -> Process | None:
+    """The ``deepspeed`` command on this machine that has started ``launcher`` through ssh."""
+    import psutil
+
+    marks = {word for word in launcher.cmdline() if word.startswith(("--world_info", "--master_"))}
+    for process in psutil.process_iter(["cmdline"]) if marks else ():
+        with suppress(psutil.Error):
+            is_program = PROGRAMS & {Path(word).name for word in process.info["cmdline"] or ()}
+            if is_program and any(marks <= set(one.cmdline()) for one in process.children()):
+                return process
+    return None
+
+
 def deepspeed_launcher() -> Process | None:
     """The process of DeepSpeed that starts all ranks of a machine, if it has started this one."""
     import psutil

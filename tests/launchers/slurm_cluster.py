@@ -56,7 +56,11 @@ NodeName=n[1-2] NodeHostname={host} NodeAddr={address} Port=[{ports[1]}-{ports[2
 {rules}
 """
 NODE = "RealMemory=16384"
-RULES = "PartitionName=all Nodes=ALL Default=YES MaxTime=INFINITE State=UP"
+RULES = """\
+PreemptType=preempt/partition_prio
+PreemptMode=REQUEUE
+PartitionName=all Nodes=ALL Default=YES MaxTime=INFINITE State=UP PriorityTier=2
+PartitionName=spare Nodes=ALL MaxTime=INFINITE State=UP PriorityTier=1 GraceTime=900"""
 
 
 class Cluster:

@@ -1,6 +1,8 @@
 """The batch half of a Slurm job, without Slurm; test_slurm_jobs.py has one."""
 
+import os
 import subprocess
+import sys
 from pathlib import Path
 from unittest import mock
 
@@ -107,17 +109,37 @@ def test_the_node_that_failed_first_decides_whether_a_job_is_requeued(
     assert mocks["requeue"].call_count == (status != job.MISTAKE)
 
 
-@pytest.mark.parametrize(("signalled", "recorded"), [("", "n1 3\n"), ("kill -TERM $PPID", "")])
-def test_a_node_that_is_told_to_end_waits_for_its_launcher_and_is_not_blamed(
+LAUNCHER = """\
+import os, signal, sys, time
+if sys.argv[-1] == "signalled":  # Slurm signals the shell, and without control groups all others
+    os.kill(os.getppid(), signal.SIGTERM)
+    os.kill(os.getpid(), signal.SIGTERM)
+    while not os.path.exists(os.environ["PVVAE_STOP_FILE"]):
+        time.sleep(0.01)
+sys.exit(3)
+"""
+
+
+@pytest.mark.parametrize(("signalled", "recorded"), [("", "n1 3\n"), ("signalled", "")])
+def test_a_node_that_is_told_to_end_asks_the_run_to_save_waits_for_it_and_is_not_blamed(
     signalled, recorded, tmp_path
 ):
-    launcher, failed = tmp_path / "launcher", tmp_path / "failed"
-    launcher.write_text(f"#!/bin/sh\n{signalled}\nexit 3\n")
-    launcher.chmod(0o755)
-    failed.touch()
-    variables = {"PVVAE_FAILED": str(failed), "SLURMD_NODENAME": "n1", "PATH": "/usr/bin:/bin"}
-    assert subprocess.call(["bash", "-c", nodes.LAUNCH, launcher], env=variables) == 3
+    (tmp_path / "launcher.py").write_text(LAUNCHER)
+    (tmp_path / job.DESK).mkdir()
+    variables = nodes.node_environment(tmp_path) | {"SLURMD_NODENAME": "n1"}
+    (failed := Path(variables["PVVAE_FAILED"])).touch()
+    script = nodes.LAUNCH.replace(nodes.LAUNCHER, "launcher")
+    command = ["bash", "-c", script, sys.executable, signalled]
+    assert subprocess.call(command, env=os.environ | variables, cwd=tmp_path) == 3
     assert failed.read_text() == recorded
+
+
+def test_a_doctor_that_a_preemption_has_ended_condemns_no_node(tmp_path, monkeypatch):
+    (python := tmp_path / "python").write_text("#!/bin/sh\nkill -TERM $PPID $$\n")
+    python.chmod(0o755)
+    monkeypatch.setattr(sys, "executable", str(python))
+    assert nodes.examine_nodes(["n1"], ["env", "SLURMD_NODENAME=n1"], [], tmp_path) == {}
+    assert (tmp_path / job.DESK / "stop").exists()
 
 
 @pytest.fixture

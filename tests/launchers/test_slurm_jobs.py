@@ -125,6 +125,21 @@ def test_a_job_that_gets_sigterm_before_its_time_limit_saves_and_ends(cluster, p
     assert cluster.job(job)["Restarts"] == "0"
 
 
+@pytest.mark.usefixtures("trusted")
+def test_a_preempted_job_saves_in_its_grace_time_and_goes_on_later(cluster, paced, slow, tmp_path):
+    job, run = submit(cluster, tmp_path, str(paced), more="--partition=spare"), tmp_path / "run"
+    until(lambda: len(lines(run)) > 1, "the run to begin", times=2)
+    other = cluster.tell("sbatch", "--parsable", "--nodes=2", "--output=/dev/null", "--wrap=true")
+    cluster.wait(other, "COMPLETED")  # long before the grace time is over
+    step = len(lines(run))
+    assert f"stopped and saved at step {step};" in (tmp_path / "log").read_text()
+    slow.unlink()
+    cluster.start_again(job)
+    cluster.wait(job, "COMPLETED", "FAILED")
+    assert f"going on from step {step}\n" in (tmp_path / "log").read_text()
+    assert is_whole(run, STEPS)
+
+
 ON_THE_SECOND = """\
 import os, sys
 if os.environ.get("SLURMD_NODENAME") == "n2":

@@ -41,6 +41,7 @@ ON_CPUS = {
     "a job without GPUs": JOB | {"SLURM_GPUS_ON_NODE": "0"},
     "the same under an old Slurm": JOB | {VISIBLE: "NoDevFiles"},
     "deepspeed in such a job": JOB | {VISIBLE: "0,1", "LOCAL_RANK": "1"},
+    "submitted from a GPU shell": JOB | {"ENVIRONMENT": "BATCH", "SLURM_STEP_GPUS": "0"},
     "asked for": EIGHT | {VISIBLE: ""},
     "asked for by number": EIGHT | {VISIBLE: "-1"},
 }
@@ -112,12 +113,14 @@ TWO_NODES = {"WORLD_SIZE": "16", "LOCAL_SIZE": "8"}
 def node(machine, monkeypatch, tmp_path):
     """Sets up a node with GPUs and one port. ``adapters`` is None without libibverbs."""
 
-    def set_up(variables, *, adapters, state="4: ACTIVE"):
+    def set_up(variables, *, adapters, state="4: ACTIVE", layer="InfiniBand", plugin=False):
         def listed(count):
             count.contents.value = adapters
             return 1
 
         def load(name):
+            if plugin and name == allocation.PLUGIN:
+                return name
             if adapters is None or name != "libibverbs.so.1":
                 raise OSError(f"{name}: cannot open shared object file")
             return SimpleNamespace(ibv_get_device_list=listed, ibv_free_device_list=lambda _: None)
@@ -125,6 +128,7 @@ def node(machine, monkeypatch, tmp_path):
         machine(variables)
         (tmp_path / "mlx5_0/ports/1").mkdir(parents=True)
         (tmp_path / "mlx5_0/ports/1/state").write_text(state)
+        (tmp_path / "mlx5_0/ports/1/link_layer").write_text(f"{layer}\n")
         monkeypatch.setattr(ctypes, "CDLL", load)
         monkeypatch.setattr(torch.cuda, "is_available", lambda: True)
         for module in (allocation, cluster):
@@ -160,13 +164,28 @@ def test_several_nodes_stop_if_they_cannot_use_their_ports(node, variables, adap
         (TWO_NODES | {"NCCL_NET": "Socket"}, {"adapters": None}, None),
         ({"WORLD_SIZE": "8", "LOCAL_SIZE": "8"}, {"adapters": None}, False),
         ({"SLURM_STEP_NUM_NODES": "2"}, {"adapters": None}, False),
+        (TWO_NODES | {"NCCL_NET": "AWS Libfabric"}, {"adapters": None, "layer": "Ethernet"}, True),
+        (TWO_NODES | {"NCCL_NET_PLUGIN": "ofi"}, {"adapters": 1, "layer": "Unspecified"}, True),
+        (TWO_NODES, {"adapters": 1, "layer": "Unspecified", "plugin": True}, True),
     ],
-    ids=["works", "no active port", "disabled", "sockets", "one node", "a process of its own"],
+    ids=[
+        *("works", "no active port", "disabled", "sockets", "one node", "a process of its own"),
+        *("Slingshot", "a named plugin", "EFA"),
+    ],
 )
 def test_other_jobs_start(node, variables, options, right):
     node(variables, **options)
     start()
     assert next(cluster.infiniband(Wanted(nodes=2))).right is right
+
+
+def test_efa_without_its_plugin_is_refused(node):
+    node(TWO_NODES, adapters=1, layer="Unspecified")
+    with pytest.raises(
+        ConfigError, match=r"need a plugin.*fall back to TCP; install.*aws-ofi-nccl"
+    ):
+        start()
+    assert next(cluster.infiniband(Wanted(nodes=2))).right is False
 
 
 @pytest.mark.parametrize("variable", ["SLURM_STEP_NUM_TASKS", "OMPI_COMM_WORLD_SIZE"])

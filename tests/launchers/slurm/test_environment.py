@@ -158,7 +158,8 @@ def test_pyxis_is_asked_for_the_driver_in_a_job_with_gpus(job, given, expected):
 
 @pytest.mark.skipif(Path("/dev/nvidiactl").exists(), reason="this machine has a driver")
 def test_pyxis_is_not_asked_for_a_driver_that_the_node_lacks(job):
-    assert first_step(job, {"NVIDIA_VISIBLE_DEVICES": "all"})["NVIDIA_VISIBLE_DEVICES"] == "void"
+    inherited = {"NVIDIA_VISIBLE_DEVICES": "all", "ENVIRONMENT": "BATCH", "SLURM_STEP_GPUS": "0"}
+    assert first_step(job, inherited)["NVIDIA_VISIBLE_DEVICES"] == "void"
 
 
 @pytest.mark.parametrize("is_killed", [True, False])

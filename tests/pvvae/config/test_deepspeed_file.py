@@ -86,6 +86,7 @@ def test_it_reaches_every_training_of_a_pipeline_and_a_study():
         ("train_batch_size", 64, "data.slots"),
         ("scheduler.type", "WarmupLR", "optimizer.schedule"),
         ("optimizer.type", "Lamb", "optimizer.name"),
+        ("optimizer.type", "Muon", "optimizer.name=muon"),
         (ZERO + "offload_param.device", "cpu", "engine.offload"),
         (ZERO + "offload_optimizer.device", "nvme", "engine.offload"),
         (ZERO + "stage", [3], "engine.zero_stage"),
@@ -259,3 +260,8 @@ def test_a_schedule_without_warm_up_is_translated_or_refused():
         schedule("WarmupDecayLR")
     with pytest.raises(ConfigError, match=r"cos_min_ratio: .*optimizer\.schedule"):
         schedule("WarmupCosineLR", warmup_num_steps="auto", cos_min_ratio=0)
+
+
+def test_deterministic_mode_sets_our_key():
+    Path("ds.json").write_text('{"deterministic_mode": true}')
+    assert program.load(VAE, ["deepspeed_config=ds.json"])[1].engine.deterministic is True
