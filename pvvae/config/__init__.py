@@ -4,8 +4,8 @@ Begin at ``read_yaml`` in ``sources.py``, which finds a config's files and tells
 from ours, and at ``decode`` in ``codec.py``. Each config class stands beside the code that it
 configures. ``layers.py`` merges the changes that several places make to a stage or a study, and
 gives each value's origin. ``overrides.py`` applies ``key.path=value``, and ``reading.py`` parses
-any YAML or JSON file within size limits. ``deepspeed_reading.py`` reads a DeepSpeed config, and
-``deepspeed_file.py`` translates it into our keys.
+any YAML or JSON file within size limits. ``deepspeed_file.py`` reads a DeepSpeed config, and
+translates it into our keys.
 """
 
 from pvvae.config.codec import check_ranges, decode, differences, encode, load_plugins

@@ -1,4 +1,4 @@
-"""Translating a user's DeepSpeed config into the keys of a stage.
+"""Reading a user's DeepSpeed config, and translating it into the keys of a stage.
 
 A setting for which we have a key sets that key, so that plans, checks and resuming all see it.
 Settings that only tune or observe DeepSpeed are passed on, under ``engine.deepspeed``. Those that
@@ -13,16 +13,19 @@ import importlib.util
 import json
 import math
 import os
+import re
 import sys
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
+from dataclasses import dataclass, field, replace
 from typing import Any
 
-from pvvae.config.deepspeed_reading import ZERO as ZERO
-from pvvae.config.deepspeed_reading import is_comment, read_deepspeed
-from pvvae.config.reading import DEEPEST, INT_LIMIT
-from pvvae.errors import ConfigError, one_line, prefixed, quoted
+from pvvae.config.reading import DEEPEST, INT_LIMIT, MOST_YAML, parse_yaml
+from pvvae.errors import ConfigError, one_line, prefixed, quoted, shown
 
+# --- Translating
+
+ZERO = "zero_optimization."
 DEEPSPEED_KEY = "deepspeed_config"
 """The key of a training stage that names the file. It stands for the keys that the file sets."""
 OURS: dict[str, tuple[str, dict[Any, Any] | None]] = {
@@ -187,7 +190,7 @@ def deepspeed_keys(source: object, *, has_discriminator: bool) -> dict[str, Any]
         ConfigError: naming every setting that cannot be honoured, and the key to use instead.
     """
     with prefixed(DEEPSPEED_KEY):
-        file = read_deepspeed(source)
+        file = _read(source)
     where = f"{DEEPSPEED_KEY}: {source}" if isinstance(source, str) else DEEPSPEED_KEY
     keys: dict[str, Any] = {}
     refused = {"stands twice; remove one of them": list(file.repeated)} if file.repeated else {}
@@ -237,7 +240,7 @@ def _settings(
         is_known = path in OURS or _is_passed(path)
         # If a feature is refused, only its switch has to change.
         is_detail = prefix[:-1] in OFF_BY_DEFAULT and name != switch
-        if not every and (is_comment(name) or (not is_known and (is_off or is_detail))):
+        if not every and (_is_comment(name) or (not is_known and (is_off or is_detail))):
             continue
         if isinstance(value, Mapping) and path.count(".") < DEEPEST:
             yield from _settings(value, f"{path}.", every=every)
@@ -352,3 +355,163 @@ def _as_type(value: Any, kind: type | None) -> Any:
             return value if kind is float else int(float(value))
     what = "a whole number" if kind is int else "a number of 0 or more"
     raise ValueError(f"must be {what}, got {quoted(value)}")
+
+
+# --- Reading a JSON file, a YAML file, or the config of accelerate
+
+ACCELERATE = {
+    "zero_stage": ZERO + "stage",
+    "gradient_clipping": "gradient_clipping",
+    "gradient_accumulation_steps": "gradient_accumulation_steps",
+    "offload_optimizer_device": ZERO + "offload_optimizer.device",
+    "offload_optimizer_nvme_path": ZERO + "offload_optimizer.nvme_path",
+    "offload_param_device": ZERO + "offload_param.device",
+    "offload_param_nvme_path": ZERO + "offload_param.nvme_path",
+    "zero3_save_16bit_model": ZERO + "stage3_gather_16bit_weights_on_model_save",
+}
+"""DeepSpeed's setting for each key of the section ``deepspeed_config`` in accelerate's file."""
+NAMED_FILE = "deepspeed_config_file"
+LAUNCHING = (
+    "zero3_init_flag",
+    "deepspeed_multinode_launcher",
+    "deepspeed_hostfile",
+    "deepspeed_exclusion_filter",
+    "deepspeed_inclusion_filter",
+)
+"""The keys of that section that say how accelerate starts its processes."""
+COMMENT = re.compile(r"(^|[\s,{\[])/[/*]")
+
+
+@dataclass(frozen=True)
+class DeepSpeedFile:
+    """DeepSpeed's settings as a file gives them."""
+
+    settings: Mapping[str, Any]
+    repeated: Sequence[str] = ()
+    """The keys that stand twice in one section, with different values."""
+    spelled: Mapping[str, str] = field(default_factory=dict)
+    """The file's own name for a setting, if it is accelerate's file."""
+    unused: Sequence[str] = ()
+    """The keys of accelerate's file that ask for several processes or machines."""
+
+
+def _read(source: object) -> DeepSpeedFile:
+    """Read a path, the content of a file, or None.
+
+    DeepSpeed parses its files as Hjson, which allows comments and missing or trailing commas.
+
+    Raises:
+        ConfigError: if it is missing or malformed.
+    """
+    if isinstance(source, str):
+        folder, file = Path(source).expanduser().parent, _parsed(Path(source).expanduser())
+    elif isinstance(source, Mapping | None):
+        folder, file = Path(), DeepSpeedFile(source or {})
+    else:
+        raise ConfigError(f"must be a JSON file with one object, got {quoted(source)}")
+    is_accelerates = file.settings.keys() & {
+        DEEPSPEED_KEY,
+        "distributed_type",
+        "compute_environment",
+    }
+    return _from_accelerate(file.settings, folder, source) if is_accelerates else file
+
+
+def _parsed(path: Path) -> DeepSpeedFile:
+    if not path.is_file():
+        raise ConfigError(f"{path}: no such file; name a DeepSpeed config")
+    if path.stat().st_size > MOST_YAML:
+        raise ConfigError(f"{path}: is too large for a DeepSpeed config; name its JSON file")
+    try:
+        content = path.read_bytes()
+        text = content.decode(json.detect_encoding(content))
+    except OSError as error:
+        raise ConfigError(f"{path}: cannot be read: {error.strerror}") from None
+    except UnicodeDecodeError as error:
+        raise ConfigError(
+            f"{path}: not UTF-8 text (byte {error.start}); save it as UTF-8"
+        ) from None
+    repeated: list[str] = []
+
+    def section(pairs: Sequence[tuple[str, Any]]) -> dict[str, Any]:
+        found: dict[str, Any] = {}
+        for key, value in pairs:
+            if found.get(key, "auto") not in ("auto", value) and not _is_comment(key):
+                repeated.append(key)
+            found[key] = value
+        return found
+
+    try:
+        settings = json.loads(text, object_pairs_hook=section)
+    except ValueError, RecursionError:
+        settings = _leniently(text, path, section)
+    if settings is None:
+        raise ConfigError(f"{path}: is empty; save it again")
+    if not isinstance(settings, Mapping):
+        raise ConfigError(f"{path}: must be a JSON file with one object, got {quoted(settings)}")
+    return DeepSpeedFile(settings, tuple(dict.fromkeys(repeated)))
+
+
+def _leniently(text: str, path: Path, section: Any) -> Any:
+    """Parse YAML or Hjson. Each reads some of the other's files wrongly, and without an error."""
+    import hjson  # which DeepSpeed requires too
+
+    if not re.match(r"(\s|#[^\n]*\n)*(\{|/[/*])", text):
+        return parse_yaml(text, str(path))
+    if not COMMENT.search(text):
+        with suppress(ConfigError):
+            return parse_yaml(text, str(path))
+    try:
+        return hjson.loads(text, object_pairs_hook=section)
+    except (ValueError, IndexError, OverflowError, RecursionError) as error:
+        line = f":{error.lineno}" if hasattr(error, "lineno") else ""
+        problem = shown(getattr(error, "msg", "it is cut short, or nested too deeply"), 200)
+        raise ConfigError(f"{path}{line}: not valid JSON: {problem}") from None
+
+
+def _is_comment(key: object) -> bool:
+    """Whether a key is one such as ``_comment``, with which people annotate strict JSON."""
+    return str(key).startswith(("_", "//", "#"))
+
+
+def _from_accelerate(data: Mapping[str, Any], folder: Path, source: object) -> DeepSpeedFile:
+    own = data.get(DEEPSPEED_KEY)
+    if not own or not isinstance(own, Mapping):
+        raise ConfigError(
+            f"{shown(source)}: is a config of accelerate without a section {DEEPSPEED_KEY}; name "
+            "DeepSpeed's JSON file instead"
+        )
+    name = own.get(NAMED_FILE)
+    file = _parsed(_found(str(name), folder)) if name else DeepSpeedFile({})
+    settings, spelled = dict(file.settings), {}
+    given = {
+        ACCELERATE.get(key, f"{DEEPSPEED_KEY}.{key}"): (f"{DEEPSPEED_KEY}.{key}", value)
+        for key, value in own.items()
+        if key not in (NAMED_FILE, *LAUNCHING)
+    }
+    if (precision := data.get("mixed_precision")) is not None:
+        is_off = precision in (False, "no")  # which YAML reads alike
+        kind = "bf16" if is_off or precision == "bf16" else "fp16"
+        given[f"{kind}.enabled"] = "mixed_precision", not is_off
+    for path, (key, value) in given.items():
+        if (filled := _filled(settings, path.split("."), value)) != settings:
+            settings, spelled[path] = filled, key
+    unused = [key for key in ("num_processes", "num_machines") if data.get(key, 1) != 1]
+    return replace(file, settings=settings, spelled=spelled, unused=unused)
+
+
+def _found(name: str, folder: Path) -> Path:
+    """The file that accelerate's config names, usually relative to the root of its project."""
+    path = Path(name).expanduser()
+    places = (path, *(above / path for above in (folder, *folder.resolve().parents)))
+    return next((one for one in (*places, folder / path.name) if one.is_file()), path)
+
+
+def _filled(section: Any, keys: Sequence[str], value: Any) -> Any:
+    """The section with this value, unless it has its own. DeepSpeed's file wins in accelerate."""
+    if not keys:
+        return value if section in (None, "auto") else section
+    if not isinstance(section, Mapping | None):
+        return section
+    section = section or {}
+    return {**section, keys[0]: _filled(section.get(keys[0]), keys[1:], value)}
