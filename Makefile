@@ -128,7 +128,7 @@ browser: $(READY)
 
 # The other tiers skip these tests where TeX Live is missing. Installing it needs root.
 latex: $(READY)
-	@command -v pdflatex >/dev/null || { apt-get -qq update && apt-get install -y -qq --no-install-recommends texlive-latex-recommended; } >/dev/null
+	@kpsewhich adjustbox.sty >/dev/null 2>&1 || { apt-get -qq update && apt-get install -y -qq --no-install-recommends texlive-latex-extra; } >/dev/null
 	@$(BIN)/pytest -k compile $$(grep -rl --include='test_*.py' pdflatex tests)
 
 # Installs the wheel with pip and the newest packages, and runs the overfitting test outside the checkout.
