@@ -341,6 +341,12 @@ def _check_stages(study: DeclaredStudy) -> None:
     for name, entry in study.stages.items():
         if not name.isidentifier():
             raise ConfigError(f"stages.{name}: a name has letters, digits and _, got {name!r}")
+        scores = entry.command and not entry.command.startswith(("pvvae data ", "pvvae export "))
+        if scores and study.score_on == "validation":
+            raise ConfigError(
+                f"stages.{name}: its command would score test videos in spite of "
+                f"score_on=validation; add stages.{name}=null, or leave score_on out"
+            )
         with prefixed(f"stages.{name}.set"):
             _check_keys(study, entry, entry.set)
             for other in references(entry.set):

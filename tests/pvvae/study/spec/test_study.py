@@ -1,3 +1,4 @@
+from pathlib import Path
 from typing import Any
 
 import pytest
@@ -5,6 +6,7 @@ import pytest
 from pvvae import config as codec
 from pvvae.errors import ConfigError
 from pvvae.study.spec.entries import Measure, MeasureEntry
+from pvvae.study.spec.study import decode_study
 
 
 def shown(**keys: Any) -> Measure:
@@ -46,3 +48,15 @@ def test_a_value_that_no_table_knows_needs_a_label() -> None:
         "label: missing, and no table has a score 'sharpness' to take it from; "
         "the score of a metric plugin is called metric_KEY"
     )
+
+
+def test_a_pilot_has_no_command_that_would_score_the_test_videos():
+    def pilot(command):
+        keys = {"title": "Probes", "folder": "probes", "seeds": [0], "score_on": "validation"}
+        keys |= {"stages": {"it": {"command": command}}, "factors": {"block": {"first": {}}}}
+        keys |= {"measures": {"error": {"stage": "it", "value": "probe_epe"}}}
+        return decode_study(keys, Path("study.yaml"))
+
+    assert pilot("pvvae data scenes --out {run}").score_on == "validation"
+    with pytest.raises(ConfigError, match=r"stages.it: its command would score test videos"):
+        pilot("pvvae probe flow latte --clips data/held_out --out {run}")
