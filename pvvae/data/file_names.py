@@ -1,4 +1,8 @@
-"""Names of files that are not the user's data, and names that cannot be printed."""
+"""Names of files: hidden ones, those that cannot be printed, and parts of very many paths."""
+
+import os
+from collections.abc import Iterable
+from pathlib import Path
 
 MAC_FOLDER = "__MACOSX"
 """The folder in which archives that were made on a Mac keep the metadata of their files."""
@@ -12,6 +16,19 @@ def is_hidden(name: str) -> bool:
     """
     parts = (part for part in name.split("/") if part not in (".", ".."))
     return any(part.startswith(".") or part == MAC_FOLDER for part in parts)
+
+
+def parents_of(paths: Iterable[Path]) -> set[Path]:
+    """The folders of many paths, without making a ``Path`` for each."""
+    return set(map(Path, set(map(os.path.dirname, paths))))
+
+
+def name_below(folder: Path, path: Path) -> str:
+    """A path relative to a folder, or all of it if it lies elsewhere.
+
+    pathlib is too slow at this for a million files.
+    """
+    return "." if path == folder else str(path).removeprefix(f"{str(folder).rstrip('/')}/")
 
 
 def printable(name: str) -> str:

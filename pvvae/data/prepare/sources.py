@@ -13,7 +13,7 @@ from typing import Literal, NamedTuple
 import numpy as np
 
 from pvvae.config.reading import file_digest
-from pvvae.data.file_names import is_hidden, printable
+from pvvae.data.file_names import is_hidden, name_below, printable
 from pvvae.data.shards.tars import Extent, read_extent
 from pvvae.data.tables.text import distinct
 from pvvae.data.video.clip_files import NPY, holds_clip, read_array
@@ -89,14 +89,22 @@ def tree_of(folder: Path, *, suffixes: frozenset[str]) -> Tree:
             unread += [path] if reason != HIDDEN and UNREAD.search(path.name) else []
     names = {str(p)[: -len(p.suffix)] for p in paths} | set(map(str, paths)) if tables else set()
     tables = [path for path in tables if str(path)[: -len(path.suffix)] not in names]
-    return Tree(tuple(sorted(paths)), +passed_over, tuple(sorted(tables)), tuple(sorted(unread)))
+    return Tree(
+        tuple(sorted(paths, key=lambda path: str(path).split("/"))),
+        +passed_over,
+        tuple(sorted(tables)),
+        tuple(sorted(unread)),
+    )
 
 
-def walk(folder: Path, passed_over: Counter[str] | None = None) -> Iterator[Path]:
+def walk(
+    folder: Path, passed_over: Counter[str] | None = None, *, ending: str = ""
+) -> Iterator[Path]:
     """The files below a folder, also through links, but not those in hidden folders.
 
     Each folder is read once, under its own name if that is below ``folder``. A link to a folder
     above itself is a loop, and is not followed. ``passed_over`` counts the folders left out.
+    ``ending`` chooses the files by the end of their names, in any case.
     """
     counts = Counter[str]() if passed_over is None else passed_over
     seen: set[Path] = set()
@@ -126,14 +134,14 @@ def walk(folder: Path, passed_over: Counter[str] | None = None) -> Iterator[Path
             counts[HIDDEN] += len(folders) - len(shown)
             tops.extend(here / name for name in shown if (here / name).is_symlink())
             folders[:] = shown
-            yield from map(here.joinpath, files)
+            yield from (here / name for name in files if name.lower().endswith(ending))
 
 
 def _passed_over(path: Path, suffixes: frozenset[str]) -> str | None:
     """The reason for skipping a file; None if it is used."""
     if is_hidden(path.name):
         return HIDDEN
-    if path.exists() and not path.is_file():
+    if not path.is_file() and path.exists():
         return SPECIAL
     suffix = path.suffix.lower()
     if suffix == ".gif" and suffix in suffixes and is_animation(path):
@@ -227,7 +235,8 @@ class Source:
     @property
     def names_its_video(self) -> bool:
         """Whether ``video`` says more than the file's own name."""
-        return self.video not in (None, str(self.path), self.path.stem, self.path.name)
+        video, path = self.video, self.path
+        return video is not None and video not in (str(path), path.stem, path.name)
 
     @property
     def whole(self) -> tuple[Path, Member | None]:
@@ -348,9 +357,10 @@ def find_sources(
     suffixes = KINDS[only] if only and not frame_folders else KINDS["videos"] | KINDS["images"]
     tree = tree_of(folder, suffixes=suffixes)
     passed_over, paths = tree.passed_over.copy(), set()
-    common = {p.parent for p in tree.paths if p.suffix.lower() in COMMON_IMAGE_SUFFIXES}
+    images = tree.paths if frame_folders else ()
+    common = {p.parent for p in images if p.suffix.lower() in COMMON_IMAGE_SUFFIXES}
     for path in _without_other_arrays(tree.paths, passed_over):
-        if path.suffix.lower() in KINDS["videos"] or not frame_folders:
+        if not frame_folders or path.suffix.lower() in KINDS["videos"]:
             paths.add(path)
         elif path.parent in common and path.suffix.lower() not in COMMON_IMAGE_SUFFIXES:
             passed_over[path.suffix.lower()] += 1
@@ -367,16 +377,17 @@ def find_sources(
         others = f" ({told(passed_over)})" if passed_over else ""
         known = " ".join(sorted(suffixes))
         raise ConfigError(f"{folder}: nothing to pack in it{others}; known files: {known}")
-    loose = {path for path in paths if path.parent == folder}
+    names = {path: name_below(folder, path) for path in paths}
+    loose = {path for path, name in names.items() if "/" not in name}
     if loose < paths and all(path.suffix.lower() in RARE_IMAGE_SUFFIXES for path in loose):
         paths -= loose  # a logo beside the class folders must not cost the classes
         passed_over.update(OUTSIDE for _ in loose)
-    inside = sum(path.parent == folder for path in paths)
+    inside = len(paths & loose)
     sources = [
         Source(
             path=path,
-            name=printable(path.relative_to(folder).as_posix()),
-            label=None if inside else printable(path.parent.name),
+            name=printable(names[path]),
+            label=None if inside else printable(names[path].split("/")[-2]),
         )
         for path in paths
     ]

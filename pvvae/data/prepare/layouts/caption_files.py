@@ -10,7 +10,7 @@ from dataclasses import replace
 from functools import cache
 from pathlib import Path
 
-from pvvae.data.file_names import printable
+from pvvae.data.file_names import parents_of, printable
 from pvvae.data.prepare.layouts.file_lookup import stem_of
 from pvvae.data.prepare.layouts.table_search import prepare_command
 from pvvae.data.prepare.sources import Fault, FoundSources, Source
@@ -41,10 +41,9 @@ def with_caption_files(found: FoundSources) -> FoundSources:
     doubts: dict[str, list[Path]] = defaultdict(list)
     sources, unreadable = [], []
     for source in tracked(found.sources, "reading captions"):
-        captions, folder = source.captions, source.path.parent
-        if not captions and source.member is None:
+        if not (captions := source.captions) and source.member is None:
             for path in (
-                *_beside(source, listed(folder)),
+                *_beside(source, listed(source.path.parent)),
                 *found.caption_files.get(source.path, ()),
             ):
                 try:
@@ -144,11 +143,12 @@ def with_caption_folders(
 
 def _folders(found: FoundSources, place: Path) -> dict[str, dict[str, list[Path]]]:
     """For each name of a folder, its files that are named after one video, by that video's name."""
-    stems = {stem_of(source.path.name) for source in found.sources} if found.tables else set()
-    with_videos = {source.path.parent for source in found.sources} if stems else set()
+    texts = [path for path in found.tables if path.suffix.lower() in (".txt", ".json")]
+    stems = {stem_of(source.path.name) for source in found.sources} if texts else set()
+    with_videos = parents_of(source.path for source in found.sources) if stems else set()
     files: dict[Key, list[tuple[str, Path]]] = defaultdict(list)
-    for path in sorted(found.tables, key=lambda path: path.suffix.lower() != ".txt"):
-        is_apart = path.suffix.lower() in (".txt", ".json") and path.parent not in with_videos
+    for path in sorted(texts, key=lambda path: path.suffix.lower() != ".txt"):
+        is_apart = path.parent not in with_videos
         if is_apart and stem_of(path.stem) in stems:
             parts = path.parent.relative_to(place).parts
             for i, folder in enumerate(parts):

@@ -4,8 +4,10 @@ import os
 import unicodedata
 from collections import Counter, defaultdict
 from collections.abc import Iterable
+from functools import cached_property
 from pathlib import Path
 
+from pvvae.data.file_names import name_below
 from pvvae.data.prepare.sources import tree_of
 from pvvae.data.tables.row import side, side_in
 from pvvae.data.video.clip_files import NPY, holds_clip
@@ -30,20 +32,33 @@ class FileLookup:
     ) -> None:
         """Index the videos and images below ``folder``, or only these ``paths`` in it."""
         self.folder = folder
-        self._files: dict[str, list[Path]] = defaultdict(list)
-        paths = tree_of(folder, suffixes=MEDIA).paths if paths is None else paths
-        for path in tracked(paths, "indexing files"):
-            for tail in self._tails_of(path):
-                self._files[tail].append(path)
+        self._paths = tree_of(folder, suffixes=MEDIA).paths if paths is None else paths
         self.expect(names)
 
     def expect(self, names: Iterable[str]) -> None:
         """Register a table's file names, so that no row is matched with another row's file."""
-        listed = {_without_suffix(_normal(name)) for name in names}
-        self._listed = Counter(
-            t for name in tracked(listed, "indexing names") for t in _tails(name)
-        )
-        self._folders = {name.split("/")[-2].casefold() for name in listed if "/" in name}
+        self._names = list(names)
+        for index in ("_listed", "_folders"):
+            vars(self).pop(index, None)
+
+    # Most tables have the right paths, and need none of these indexes.
+
+    @cached_property
+    def _files(self) -> dict[str, list[Path]]:
+        files: dict[str, list[Path]] = defaultdict(list)
+        for path in tracked(self._paths, "indexing files"):
+            for tail in self._tails_of(path):
+                files[tail].append(path)
+        return files
+
+    @cached_property
+    def _listed(self) -> Counter[str]:
+        listed = {_without_suffix(_normal(name)) for name in self._names}
+        return Counter(tail for name in tracked(listed, "indexing names") for tail in _tails(name))
+
+    @cached_property
+    def _folders(self) -> set[str]:
+        return {name.split("/")[-2].casefold() for name in map(_normal, self._names) if "/" in name}
 
     def find(self, name: str, hints: Iterable[str] = ()) -> Path | None:
         """The file of a path or name, with or without suffix; None if it is missing.
@@ -55,7 +70,7 @@ class FileLookup:
         Raises:
             AmbiguousNameError: saying what else fits.
         """
-        for path in (self.folder / name, self.folder / _normal(name)):
+        for path in map(self.folder.joinpath, dict.fromkeys((name, _normal(name)))):
             if path.suffix.lower() in MEDIA and os.path.isfile(path):
                 return path
         name = _normal(name)
@@ -106,7 +121,7 @@ class FileLookup:
         return has_own_folder or path.parent.name.casefold() in self._folders
 
     def _tails_of(self, path: Path) -> list[str]:
-        return _tails(_without_suffix(_normal(path.relative_to(self.folder).as_posix())))
+        return _tails(_without_suffix(_normal(name_below(self.folder, path))))
 
 
 def stem_of(name: str) -> str:

@@ -6,7 +6,7 @@ from contextlib import contextmanager, suppress
 from dataclasses import replace
 from pathlib import Path
 
-from pvvae.data.file_names import is_hidden, printable
+from pvvae.data.file_names import is_hidden, parents_of, printable
 from pvvae.data.prepare.layouts.caption_files import with_caption_files, with_caption_folders
 from pvvae.data.prepare.layouts.file_lookup import stem_of
 from pvvae.data.prepare.layouts.folder_names import (
@@ -213,7 +213,7 @@ def _find_files(
     if (videos or not found_there.sources) and (roots := lerobot_roots(place, videos)):
         return _by_folders(place, with_episodes(place, roots, found_there), faults)
     # img2dataset writes folders of numbers, each with a table of the same name: no classes.
-    numbered = {source.path.parent for source in found_there.sources}
+    numbered = parents_of(source.path for source in found_there.sources)
     numbered = {f for f in numbered if f.name and f.with_suffix(".parquet").is_file()}
     sources = [
         replace(
@@ -221,6 +221,8 @@ def _find_files(
             video=addresses.get(source.path.stem),
             label=None if addresses or source.path.parent in numbered else source.label,
         )
+        if addresses or numbered
+        else source
         for source in found_there.sources
     ]
     others = (p.relative_to(place) for p in found_there.tables)
@@ -269,7 +271,7 @@ def _clip_addresses(folder: Path) -> dict[str, str]:
     """
     found: dict[str, str] = {}
     strays = 0
-    for path in walk(folder):
+    for path in walk(folder, ending=".txt"):
         if path.suffix != ".txt" or is_hidden(path.name) or not path.is_file():
             continue
         address, numbers = "", []

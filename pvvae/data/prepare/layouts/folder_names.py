@@ -3,10 +3,12 @@
 Knowing the video that clips were cut from keeps them all on one side of the split.
 """
 
+import os
 import re
 from collections import defaultdict
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace
+from functools import cache
 from itertools import pairwise
 from pathlib import Path, PurePath, PureWindowsPath
 from statistics import median
@@ -17,6 +19,7 @@ from pvvae.data.tables.reader import TableReader, json_object
 from pvvae.data.tables.row import side
 from pvvae.data.tables.text import COLUMN_NAMES, lenient_text, matching
 from pvvae.errors import ConfigError
+from pvvae.files import names_in
 from pvvae.run.progress import tracked
 
 # --- UCF101
@@ -39,9 +42,8 @@ def split_list(folder: Path, *, split: int | None) -> Path | None:
     Raises:
         ConfigError: if the split that is asked for has no list.
     """
-    lists = {
-        int(m[1]): p for p in walk(folder) if (m := re.fullmatch(r"testlist0([1-9])\.txt", p.name))
-    }
+    texts = walk(folder, ending=".txt")
+    lists = {int(m[1]): p for p in texts if (m := re.fullmatch(r"testlist0([1-9])\.txt", p.name))}
     if split is None and not lists:
         return None
     path = lists.get(split or UCF101_SPLIT)
@@ -74,15 +76,19 @@ CLIP_NAMES = (
 def with_recordings(found: FoundSources) -> FoundSources:
     """Fill in each source's video from the JSON file beside it, or else from its name."""
     sources, unreadable, faults = [], [], []
+    has_json = cache(
+        lambda folder: any(n.lower().endswith(".json") for n in names_in(Path(folder)))
+    )
     for source in tracked(found.sources, "grouping clips by video"):
         if not source.names_its_video:
             try:
-                video = _from_sidecar(source)
+                video = _from_sidecar(source) if has_json(os.path.dirname(source.path)) else None
             except ConfigError as error:
                 video = None
                 unreadable.append(source.name)
                 faults.append(Fault(str(source.path.with_suffix(".json")), str(error)))
-            source = replace(source, video=video or _from_name(source) or source.video)
+            if video := video or _from_name(source):
+                source = replace(source, video=video)
         sources.append(source)
     notes = list(found.notes)
     if unreadable:
@@ -112,7 +118,8 @@ def _from_sidecar(source: Source) -> str | None:
 
 def _from_name(source: Source) -> str | None:
     path = Path(source.name) if source.member else source.path
-    matches = (pattern.fullmatch(path.stem) for pattern in CLIP_NAMES)
+    stem = path.stem
+    matches = (pattern.fullmatch(stem) for pattern in CLIP_NAMES)
     return recording(path) or next((match[1] for match in matches if match), None)
 
 
@@ -125,7 +132,7 @@ def split_folder(names: Iterable[str]) -> PurePath | None:
         names: paths of files.
     """
     seen: dict[PurePath, set[bool]] = {}
-    for name in names:
+    for name in {os.path.dirname(name): name for name in names}.values():  # one of each folder
         for folder in PurePath(name).parents:
             if side(folder.name) is not None:
                 seen.setdefault(folder.parent, set()).add(side(folder.name) is True)

@@ -15,7 +15,7 @@ from itertools import pairwise
 from pathlib import Path
 from typing import Any
 
-from pvvae.data.file_names import printable
+from pvvae.data.file_names import parents_of, printable
 from pvvae.data.prepare.sources import FoundSources, Source
 from pvvae.data.shards.sides import TEST, names_test
 from pvvae.data.tables.reader import TableReader
@@ -114,7 +114,7 @@ class Info:
 
 def lerobot_roots(place: Path, paths: Iterable[Path] = ()) -> list[Path]:
     """Absolute folders of the data sets that ``place`` or any of ``paths`` lies in."""
-    inner = {_absolute(folder) for folder in {place, *(path.parent for path in paths)}}
+    inner = {_absolute(folder) for folder in {place, *parents_of(paths)}}
     folders = inner.union(*(folder.parents for folder in inner))
     return sorted(filter(_is_root, folders))
 

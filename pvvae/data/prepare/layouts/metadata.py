@@ -128,13 +128,14 @@ def _described(
         if row.names_its_video
     }
     sides = {name: row.side for t in tables for name, (row, *_) in t.rows.items() if row.side}
-    sources = (
-        replace(s, video=videos.get(s.name, s.video), side=sides.get(s.name, s.side)).captioned(
-            captions.get(s.name) or s.captions
-        )
-        for s in found.sources
-    )
-    return replace(found, sources=tuple(sources))
+
+    def described(source: Source) -> Source:
+        if (name := source.name) in videos or name in sides:
+            video, side = videos.get(name, source.video), sides.get(name, source.side)
+            source = replace(source, video=video, side=side)
+        return source.captioned(captions.get(name) or source.captions)
+
+    return replace(found, sources=tuple(map(described, found.sources)))
 
 
 def _with_classes(

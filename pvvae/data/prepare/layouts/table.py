@@ -4,10 +4,11 @@ import os
 import re
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import asdict, dataclass, replace
+from functools import lru_cache
 from pathlib import Path
 from typing import Any
 
-from pvvae.data.file_names import printable
+from pvvae.data.file_names import name_below, printable
 from pvvae.data.prepare.layouts.file_lookup import AmbiguousNameError, FileLookup
 from pvvae.data.prepare.sources import Fault, FoundSources, Source
 from pvvae.data.shards.sides import TEST, names_test
@@ -19,6 +20,7 @@ from pvvae.data.tables.text import (
     LONGEST,
     captions_of,
     describe,
+    distinct,
     matching,
     numbered,
     text_lines,
@@ -172,6 +174,7 @@ def table_sources(
     table.note(describe(others, asdict(columns) | {"caption": ",".join(texts)}))
     sources: dict[str, Source] = {}
     held_out, twice, relabelled = set(), 0, []
+    title = path.stem if side_in(path.stem) else path.parent.name
     for row in tracked(rows, "finding files"):
         try:
             clips = list(_sources(row, columns, texts, places)) if row.text(columns.file) else []
@@ -185,8 +188,7 @@ def table_sources(
             said = side_in(split := row.text(columns.split))
             if held if said is None else said:
                 held_out.add(source.name)
-            named = split if said else path.stem if side_in(path.stem) else path.parent.name
-            is_test = source.name in held_out and names_test(named)
+            is_test = source.name in held_out and names_test(split if said else title)
             sources[source.name] = replace(source, side=TEST) if is_test else source
     if not sources:
         raise ConfigError(f"{path}: column {columns.file} is empty; use --columns file=NAME")
@@ -324,31 +326,38 @@ def _sources(
 ) -> Iterator[Source]:
     """The clips of one row."""
     name, label = row.text(columns.file), row.text(columns.label)
-    if matching([columns.label or ""], SOMETHING[:1]):
+    if {"[", "]"} & set(label) and matching([columns.label or ""], SOMETHING[:1]):
         label = label.replace("[", "").replace("]", "")
     hints = [hint for hint in (label, row.text(columns.split)) if hint]
-    hints += (word for word in (row.path.stem, row.path.parent.name) if side_in(word) is not None)
+    hints += _named_sides(row.path)
     if label and len(row.cells.keys() - PROMPTS) == 2 and files.find(f"{name} {label}"):
         name, label = f"{name} {label}", ""  # a list's "take 2" is the file "take 2.mp4"
     times = _times(row, columns)
     captions = _captions(row, texts, max(len(times), 1))
-    for (start, end), own in zip(times or [(0.0, None)], captions, strict=True):
+    for (start, end), own in zip(times or [(0.0, None)], map(distinct, captions), strict=True):
         # Kinetics' clips are cut already, and say in their names from where.
         cut = None if end is None else files.find(f"{name}_{int(start):06d}_{int(end):06d}", hints)
         path = cut or files.find(name, hints)
         if path is None and len(name) == 11:  # ActivityNet's files have "v_" before YouTube's ID
             path = files.find(f"v_{name}", hints)
         path = path or files.folder / name
-        inside = path.relative_to(files.folder) if path.is_relative_to(files.folder) else path
         part = (start, end) if times and cut is None else None
         source = Source(
             path=path,
-            name=printable(inside.as_posix()) + (f" from {start:g} s" if part else ""),
+            name=printable(name_below(files.folder, path)) + (f" from {start:g} s" if part else ""),
             label=printable(label) or None,
             video=row.text(columns.video) or (str(path) if part else None),
             seconds=part,
-        ).captioned(own)
+            caption=next(iter(own), ""),
+            other_captions=own[1:],
+        )
         yield source if times else _with_frames(source, row, columns)
+
+
+@lru_cache(maxsize=1)
+def _named_sides(table: Path) -> tuple[str, ...]:
+    """The name of a table and that of its folder, if they name a split."""
+    return tuple(word for word in (table.stem, table.parent.name) if side_in(word) is not None)
 
 
 def _times(row: Row, columns: Columns) -> Sequence[tuple[float, float | None]]:

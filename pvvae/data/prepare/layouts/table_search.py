@@ -14,6 +14,7 @@ from functools import cache
 from itertools import islice
 from pathlib import Path
 
+from pvvae.data.file_names import parents_of
 from pvvae.data.prepare.layouts.file_lookup import AmbiguousNameError, FileLookup, stem_of
 from pvvae.data.prepare.layouts.table import (
     Columns,
@@ -112,7 +113,7 @@ class VideoNames:
     def __init__(self, sources: Sequence[Source], place: Path) -> None:
         self.stems = {stem_of(source.path.name) for source in sources}
         self._films = {stem[:11] for stem in self.stems if stem[11:12] == "_"}  # YouTube's IDs
-        self._folders = {place, *(source.path.parent for source in sources)}
+        self._folders = {place, *parents_of(source.path for source in sources)}
 
     def names_video(self, text: str) -> bool:
         """Whether a text is a video's name; a small number is too often something else."""
@@ -223,12 +224,12 @@ class TableSearch:
         self._names = {os.path.abspath(source.path): source.name for source in found.sources}
         self._videos = VideoNames(found.sources, files or place)
         self._has_classes = len({source.label for source in found.sources} - {None}) > 1
-        inside: dict[Path, list[Path]] = defaultdict(list)
+        inside: dict[str, list[Path]] = defaultdict(list)
         for source in found.sources:
-            inside[source.path.parent].append(source.path)
+            inside[os.path.dirname(source.path)].append(source.path)
         self._below: dict[Path, list[Path]] = defaultdict(list)
         for folder, paths in inside.items():
-            for above in (folder, *folder.parents):
+            for above in (Path(folder), *Path(folder).parents):
                 self._below[above] += paths
         self._lookup = cache(lambda folder: FileLookup(folder, (), paths=self._below[folder]))
         self.problems: list[str] = []
