@@ -13,6 +13,7 @@ from torch import Tensor, nn
 from arch.interface import Backbone, Network, Posterior
 from arch.layers.devices import to_device
 from pvvae import seeding
+from pvvae.training.monitoring.phases import phase
 
 Pad = Literal["learnable", "gaussian", "repeat"]
 MARK = 5.0
@@ -82,6 +83,11 @@ def cells_to_pixels(cells: Tensor, size: Sequence[int]) -> Tensor:
     return blocks.reshape(batch, 1, groups * time, height * space, width * space)[:, :, time - 1 :]
 
 
+def head_of(backbone: Backbone) -> nn.Module | None:
+    """The backbone's ``head``. Without one, the GAN's weight is adapted at the reconstruction."""
+    return getattr(backbone, "head", None)
+
+
 class PredictiveVAE(Network):
     """Encode the first groups of a clip, pad the latent to full length, decode all of it.
 
@@ -147,7 +153,8 @@ class PredictiveVAE(Network):
         """
         mask = LatentMask.of(dropped)
         posterior, z, observed = self.encode_masked(x, mask, noise, pad_noise=pad_noise)
-        return self.backbone.decode_padded(z, observed), posterior.mean, posterior.logvar
+        with phase("decoder"):
+            return self.backbone.decode_padded(z, observed), posterior.mean, posterior.logvar
 
     def encode_masked(
         self, x: Tensor, mask: LatentMask, noise: Tensor | None, *, pad_noise: Tensor | None = None
@@ -159,7 +166,8 @@ class PredictiveVAE(Network):
             # Replacing latents is not enough: the encoder spreads a cell's pixels to other cells.
             visible = to_device(mask.visible, x.device)[:, None]
             x = torch.where(cells_to_pixels(visible, x.shape[2:]), x, 0.0)
-        with torch.set_grad_enabled(torch.is_grad_enabled() and not self.encoder_frozen):
+        learns = torch.is_grad_enabled() and not self.encoder_frozen
+        with phase("encoder"), torch.set_grad_enabled(learns):
             if isinstance(observed, int):
                 seen = 1 + (observed - 1) * self.backbone.stride.time
                 posterior = self.backbone.encode(x[:, :, :seen])

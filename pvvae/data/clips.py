@@ -185,6 +185,8 @@ class ClipBatch:
     draw: MicroBatchDraw
     """The micro-batch's bucket and positions, as drawn by the schedule."""
     captions: tuple[str, ...] = ()
+    sources: tuple[int, ...] = ()
+    """The data set of each clip: 0 is ``train``, and those of ``more`` follow."""
 
 
 def drawn_caption(captions: Sequence[str], *, seed: int, position: int) -> str:
@@ -377,6 +379,7 @@ class TrainingClips:
             labels=labels,
             keys=keys,
             draw=stored.draw,
+            sources=tuple(map(self.samples.folder_of, ids)) if self.config.more else (),
             captions=tuple(
                 drawn_caption(sample.captions, seed=self.schedule.seed, position=position)
                 for sample, position in zip(samples, stored.draw.positions.tolist(), strict=True)

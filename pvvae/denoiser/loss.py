@@ -20,6 +20,7 @@ from pvvae.denoiser.rectified_flow import (
     velocity,
 )
 from pvvae.errors import ConfigError, quoted, said_of
+from pvvae.training.monitoring.phases import phase
 from pvvae.vae import TERM_PREFIX
 from pvvae.vae.plugins.interface import mean_over_clips
 
@@ -141,10 +142,11 @@ class DenoiserWithTerms(Network):
         with tapped(self._taps, chain(*self._blocks.values()), x.shape[2:]) as features:
             predicted = self.bare_denoiser(x, *inputs[:-1])
         prediction = _prediction(predicted.float(), batch)
-        return predicted, {
-            label: term(tuple(features[i].to(x.dtype) for i in blocks), prediction)
-            for (label, blocks), term in zip(self._blocks.items(), self.terms, strict=True)
-        }
+        losses = {}
+        for (label, blocks), term in zip(self._blocks.items(), self.terms, strict=True):
+            with phase(f"loss.{label}"):
+                losses[label] = term(tuple(features[i].to(x.dtype) for i in blocks), prediction)
+        return predicted, losses
 
 
 def denoising_loss(
@@ -172,11 +174,23 @@ def denoising_losses(
     given = (batch.label,) if batch.text is None else (batch.label, batch.text)
     inputs = (interpolate(x, noise, time).to(dtype), time, *given)
     inner: dict[str, Tensor] = {}
-    if config.feature_terms:
-        output, inner = denoiser(*inputs, batch)
-    else:
-        output = denoiser(*inputs)
+    with phase("denoiser"):
+        if config.feature_terms:
+            output, inner = denoiser(*inputs, batch)
+        else:
+            output = denoiser(*inputs)
     predicted = output.float()
+    with phase("loss.flow"):
+        means = {FLOW: _flow_losses(predicted, batch, config).mean()}
+    for label, term in config.active_terms.items():
+        with phase(f"loss.{label}"):
+            loss = inner[label] if label in inner else term.loss(_prediction(predicted, batch))
+        means[TERM_PREFIX + label] = mean_over_clips(loss, len(x), where=f"loss.terms.{label}")
+    return means
+
+
+def _flow_losses(predicted: Tensor, batch: Noised, config: LossConfig) -> Tensor:
+    x, noise, known = batch.x, batch.noise, batch.known
     scored, by_group = predicted, batch.time.ndim == 2
     if config.min_time and by_group:  # scale each group's error, and so its loss by the square
         share = (batch.time / config.min_time).clamp(max=1.0)[:, None, :, None, None]
@@ -188,11 +202,7 @@ def denoising_losses(
         losses = losses + config.weight_motion * (losses - steady)
     if config.min_time and not by_group:
         losses = losses * (batch.time / config.min_time).clamp(max=1.0).square()
-    means = {FLOW: losses.mean()}
-    for label, term in config.active_terms.items():
-        loss = inner[label] if label in inner else term.loss(_prediction(predicted, batch))
-        means[TERM_PREFIX + label] = mean_over_clips(loss, len(x), where=f"loss.terms.{label}")
-    return means
+    return losses
 
 
 def _prediction(predicted: Tensor, batch: Noised) -> Prediction:

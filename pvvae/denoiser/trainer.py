@@ -8,7 +8,7 @@ from pathlib import Path
 from typing import cast
 
 import torch
-from torch import Tensor
+from torch import Tensor, nn
 
 from arch.interface import Text
 from arch.layers.devices import to_device
@@ -22,7 +22,7 @@ from pvvae.data.validation_clips import ValidationSplit
 from pvvae.denoiser.config import DenoiserTrainingConfig, build_denoiser, open_latents
 from pvvae.denoiser.data_fit import DenoiserFit
 from pvvae.denoiser.given_latents import leaking_backbone, with_encoded_prefixes
-from pvvae.denoiser.loss import FLOW, Noised, denoising_losses, with_terms
+from pvvae.denoiser.loss import FLOW, DenoiserWithTerms, Noised, denoising_losses, with_terms
 from pvvae.denoiser.rectified_flow import draw_times, drop_labels, shift_of, shifted
 from pvvae.denoiser.validation import SampleFVD, steps_to_fvd
 from pvvae.distributed.collectives import divide_by_sp_size
@@ -49,6 +49,8 @@ from pvvae.training.loop import run_loop, write_snapshot
 from pvvae.training.monitoring.alerts import Planned
 from pvvae.training.monitoring.interval import say_attention
 from pvvae.training.monitoring.throughput import CountFlops, MicroBatchWork, Wait, Work, peak_flops
+from pvvae.training.trainer import NotFinite, norms_of_parts
+from pvvae.vae import TERM_PREFIX
 
 # --- Captions
 
@@ -192,8 +194,14 @@ class DenoiserTrainer:
         fit.initialise(network, trained=config.init is not None)
         share_clips(network, sp_size=config.sequence_parallel)
         self.denoiser = network
+        trained = with_terms(network, self._loss, seed=config.seed)
+        self.parts: dict[str, nn.Module] = {"denoiser": network}
+        """The networks that the engine trains, by their names in the log."""
+        if isinstance(trained, DenoiserWithTerms):
+            labels = (TERM_PREFIX + label for label in self._loss.feature_terms)
+            self.parts |= zip(labels, trained.terms, strict=True)
         self.engine = Engine(
-            with_terms(network, self._loss, seed=config.seed),
+            trained,
             config=config.engine,
             optimizer=config.optimizer,
             accumulation=len(self.micro_batches),
@@ -213,6 +221,7 @@ class DenoiserTrainer:
         self._leaking = None
         if config.history:
             self._leaking = leaking_backbone(self.latents, given=config.history_groups)
+        self.not_finite = NotFinite()
         self.wait = Wait()
         self.work = Work(count if peak_flops(config.watch.peak_tflops) else None)
         self._batches: Iterator[LatentBatch] = iter(())
@@ -263,6 +272,7 @@ class DenoiserTrainer:
                 self._draw_ahead(step + 1, drawn.x.shape[1:])
             applied = step_all_or_none({self.engine: rate}, losses=[total])
         if not applied:
+            self.not_finite = NotFinite.among(logged, {}, self.engine.parameter_squares())
             return None
         values = {**logged, "clips": total.new_full((), clips)}
         return divide_by_sp_size(values, sp_size=self.config.sequence_parallel)
@@ -342,8 +352,13 @@ class DenoiserTrainer:
         return velocity.float()
 
     def rates(self, step: int) -> dict[str, float]:
-        """Learning rate and gradient norm of the latest step."""
-        return {"lr": self.config.optimizer.rate(step, self.config.steps), **self.norms(step)}
+        """Learning rate and gradient norms of the latest step; a collective call."""
+        values = {"lr": self.config.optimizer.rate(step, self.config.steps), **self.norms(step)}
+        if len(self.parts) > 1:
+            values |= norms_of_parts(
+                self.engine.parameter_squares(), self.engine.network, self.parts
+            )
+        return values
 
     def norms(self, step: int) -> dict[str, float]:
         """Gradient norm of ``step``, the latest step."""

@@ -28,6 +28,7 @@ from pvvae.engine.sharding import Sharding
 from pvvae.engine.update import pending_update
 from pvvae.files import write_json
 from pvvae.run.fragments import AVERAGE, WEIGHT, Fragment, FragmentReader, write_fragments
+from pvvae.training.monitoring.phases import phase
 
 
 class Engine:
@@ -83,14 +84,14 @@ class Engine:
         if config.compile:
             compile_segments(network)
         recompute(network, config.activation_checkpointing)
-        in_order = OrderedReduction(network)
+        self._in_order = OrderedReduction(network)
         self._frozen = _frozen_weights(network) if distributed.is_main() else {}
         self._engine = deepspeed_engine(network, trainable, settings)
         self._engine.begin_reporting(name)
         self._optimizer = self._engine.optimizer
         # ZeRO 0 clips in _step, where the norm is known; DeepSpeed would compute it again.
         self._engine.clip_fp32_gradients = lambda: None
-        in_order.attach(self._engine, self._optimizer)
+        self._in_order.attach(self._engine, self._optimizer)
         self.state = TrainingState(
             network, dtype=self.dtype, sp_size=sp_size, former_parameters=former, frozen=frozen
         )
@@ -103,7 +104,7 @@ class Engine:
         if (update := optimizer.build(network, self._sharding, config)) is not None:
             # DeepSpeed calls this once the gradient is accumulated, reduced and clipped.
             self._sharding.inner.step = lambda: update(pending_update(self._sharding))
-        self._gradients = Gradients(network, self._optimizer)
+        self._gradients = Gradients(network, self._optimizer, self._sharding)
         self.gradient_norm = 0.0
         """Norm of the last step's gradient, before clipping."""
         self._updates = 0  # counted here, since reading the optimizer's count waits for the GPU
@@ -153,7 +154,14 @@ class Engine:
         Raises:
             RuntimeError: naming the trained parameters that the loss does not depend on.
         """
-        self._engine.backward(loss)
+        with phase("backward"):
+            self._engine.backward(loss)
+
+    def note_unused(self, names: set[str]) -> None:
+        """From now on, add parameters without a gradient to ``names`` instead of refusing them."""
+        assert distributed.world_size() == 1
+        assert self.config.zero_stage < 3
+        self._in_order.unused = names
 
     def step(self, *, lr: float) -> None:
         """Call after each backward pass. Updates the weights after the step's last one."""
@@ -169,7 +177,7 @@ class Engine:
         does not wait for the update.
         ``square`` is the gradient's squared norm, if the caller has it.
         """
-        with self._gradients.known_finite():
+        with phase("optimizer"), self._gradients.known_finite():
             norm = self._step(lr, square)
         assert norm is not None, "backward passes of this step are missing"
         return torch.as_tensor(norm).to(distributed.device(), torch.float64).reshape(())
@@ -208,6 +216,13 @@ class Engine:
         Valid after the step's last backward pass. The shares sum to the full squared norm.
         """
         return self._gradients.square()
+
+    def parameter_squares(self) -> dict[str, float]:
+        """The squared norm of each parameter's gradient, before clipping; a collective call.
+
+        They are those of the latest :func:`step_all_or_none`, also if it skipped the step.
+        """
+        return self._gradients.by_parameter()
 
     def skip(self) -> None:
         """End the step and discard its gradient, without updating anything."""

@@ -1,7 +1,9 @@
 """ZeRO's gradients: the order in which they are reduced, and access to them before the step."""
 
+from bisect import bisect_right
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
+from itertools import accumulate
 from typing import Any
 
 import torch
@@ -10,6 +12,7 @@ from torch import Tensor, nn
 
 from pvvae import distributed
 from pvvae.engine.settings import overridden
+from pvvae.engine.sharding import Sharding
 from pvvae.errors import ConfigError
 
 Reduce = Callable[..., None]
@@ -38,6 +41,9 @@ class OrderedReduction:
         self._arrived: set[int] = set()
         self._waiting: dict[int, tuple[Reduce, tuple[Any, ...]]] = {}
         self._next = 0
+        self.unused: set[str] | None = None
+        """If it is a set, parameters without a gradient are added to it instead of being refused.
+        That is safe only in a single process, and under ZeRO 0 to 2."""
         for parameter in self._parameters:
             parameter.register_post_accumulate_grad_hook(  # type: ignore[no-untyped-call]
                 lambda p: self._arrived.add(id(p))
@@ -76,14 +82,21 @@ class OrderedReduction:
 
     def _close(self) -> None:
         pairs = zip(self._names, self._parameters, strict=True)
-        missing = [name for name, p in pairs if id(p) not in self._arrived]
+        missing = {name: p for name, p in pairs if id(p) not in self._arrived}
+        if missing and self.unused is not None:
+            self.unused.update(missing)
+            for reduce, inputs in self._waiting.values():
+                reduce(*inputs)
+            for parameter in (p for p in missing.values() if p.grad is None):
+                parameter.grad = torch.zeros_like(parameter)
+            missing = {}
         self._arrived.clear()
         self._waiting.clear()
         self._next = 0
         if missing:
             raise UnusedParametersError(
                 f"{len(missing)} trained parameters had no part in the loss: "
-                f"{', '.join(missing[:8])}. Under ZeRO each must have one, on every process and "
+                f"{', '.join([*missing][:8])}. Under ZeRO each must have one, on every process and "
                 "at every step; freeze them, or multiply their block's output by 0 instead of "
                 "skipping it"
             )
@@ -92,16 +105,48 @@ class OrderedReduction:
 class Gradients:
     """This process's shard of one network's reduced gradient."""
 
-    def __init__(self, network: nn.Module, optimizer: Any) -> None:
+    def __init__(self, network: nn.Module, optimizer: Any, sharding: Sharding) -> None:
         """Find the gradient of ``network`` in DeepSpeed's ``optimizer``."""
         self._parameters, self._optimizer = list(network.parameters()), optimizer
+        self._trained = {n: p for n, p in network.named_parameters() if p.requires_grad}
+        self._places = sorted(sharding.places, key=lambda place: (place.flat, place.offset))
+        self._squares, self._holders = torch.zeros(0), 1
+        self._owners: list[str | None] = []
 
     def square(self) -> Tensor:
         """This process's share of the squared norm, a scalar. The shares sum to the total."""
-        norms, holders = self._norms()
+        norms, self._holders = self._norms()
         if not norms:  # a process that holds no part of a small network
             return torch.zeros((), device=distributed.device())
-        return torch.stack(norms).to(distributed.device()).square().sum() / holders
+        if self._offloaded or len(norms) != len(self._owners):
+            self._owners = self._find_owners()
+        self._squares = torch.stack(norms).to(distributed.device()).square()
+        return self._squares.sum() / self._holders
+
+    def by_parameter(self) -> dict[str, float]:
+        """Each parameter's part of the latest :meth:`square` of all processes; collective."""
+        squares = dict.fromkeys(self._trained, 0.0)
+        for name, square in zip(self._owners, self._squares.tolist(), strict=True):
+            if name is not None:
+                squares[name] += square / self._holders
+        mine = torch.tensor([*squares.values()], dtype=torch.float64, device=distributed.device())
+        return dict(zip(squares, distributed.sum_(mine).tolist(), strict=True))
+
+    def _find_owners(self) -> list[str | None]:
+        """The parameter to which each of :meth:`_norms` belongs; None for padding."""
+        optimizer = self._optimizer
+        if self._offloaded:
+            names = {optimizer.get_param_id(p): name for name, p in self._trained.items()}
+            return [names[key] for key in optimizer.norm_for_param_grads]
+        if (parts := getattr(optimizer, "averaged_gradients", None)) is None:
+            return [name for name, p in self._trained.items() if p.grad is not None]
+        starts = [(place.flat, place.offset) for place in self._places]
+        owners: list[str | None] = []
+        for flat, group in parts.items():  # its pieces lie side by side, as the weights do
+            for offset in [*accumulate((g.numel() for g in group or ()), initial=0)][:-1]:
+                last = bisect_right(starts, (flat, offset)) - 1
+                owners.append(self._places[last].name if last >= 0 else None)
+        return owners
 
     def clip(self, limit: float, *, square: Tensor | None = None) -> Tensor:
         """Under ZeRO 0, scale the gradient to a norm of at most ``limit``, unless that is 0.

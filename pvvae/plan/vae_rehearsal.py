@@ -9,7 +9,7 @@ from torch import Tensor, nn
 from pvvae.data.schedule import Bucket, MicroBatchDraw
 from pvvae.engine import EngineConfig, recompute, share_clips
 from pvvae.errors import ConfigError
-from pvvae.model import PredictiveVAE
+from pvvae.model import PredictiveVAE, head_of
 from pvvae.plan.counting import FusedAttention, cast_parameters
 from pvvae.vae.config import VAETrainingConfig
 from pvvae.vae.losses import discriminator_loss
@@ -51,7 +51,7 @@ class VAERehearsal:
             vae = regularized(vae, config.objective.active_regularizers, seed=config.seed)
         share_clips(vae.backbone, sp_size=config.sequence_parallel, absent=True)
         rehearse_recomputing(vae, config.engine)
-        objective = Objective(config.objective, head=vae.backbone.head, device=META)
+        objective = Objective(config.objective, head=head_of(vae.backbone), device=META)
         return cls(config, cast_parameters(vae, dtype_of(config.engine)), discriminator, objective)
 
     @property

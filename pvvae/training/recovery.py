@@ -1,6 +1,7 @@
 """Returning to a checkpoint: to resume, to undo a divergence, or to end at the best step."""
 
 import math
+import os
 import shlex
 import shutil
 from pathlib import Path
@@ -10,7 +11,7 @@ from pvvae import distributed
 from pvvae.errors import ConfigError
 from pvvae.run import checkpoints
 from pvvae.run.declarations import read_provenance
-from pvvae.run.folder import is_in_overfitting_test, read_metrics
+from pvvae.run.folder import ABANDONED, is_in_overfitting_test, read_metrics
 from pvvae.run.progress import say
 from pvvae.run.run import Run
 from pvvae.stored.steps import STOPS_COLLAPSE
@@ -107,6 +108,19 @@ ADVICE = (
     f"try {LOWER_RATE}, engine.precision=fp32, (Latte) {DENOISER_KEYS} or (VAEs) a later "
     "objective.gan_start in another run=..."
 )
+BEFORE_SKIPS = "before_skips"
+"""The fact that marks the state which a run has put aside as it failed for non-finite steps."""
+
+
+def state_before(run: Path, step: int) -> tuple[checkpoints.Checkpoint | None, int]:
+    """The newest checkpoint from which a run reaches ``step``, and its rollbacks until then."""
+    folder = run / "checkpoints"
+    rollbacks = sum(line["step"] < step for line in read_metrics(run, "rollback"))
+    for aside in sorted(folder.glob(f"{ABANDONED}*"), key=os.path.getmtime, reverse=True):
+        found = checkpoints.newest(aside, warn=say, until=step - 1)
+        if found and found.step == step - 1 and found.facts.get(BEFORE_SKIPS):
+            return found, rollbacks
+    return checkpoints.newest(folder, warn=say, until=step - 1), rollbacks
 
 
 class Recovery:
@@ -133,6 +147,7 @@ class Recovery:
         self._verdict, self._has_overfitted = Verdict(), False
         self._warmup, self._has_alarmed = warmup, False
         self._doubts: set[str] = set()
+        self._first_fault = ""
         self.resumed = False
         """Whether :meth:`resume` found a checkpoint."""
 
@@ -152,6 +167,8 @@ class Recovery:
     def must_roll_back(self, *, skipped: bool) -> bool:
         """Record a step, and return whether too many in a row have been skipped."""
         self._skips = self._skips + 1 if skipped else 0
+        if self._skips == 1:
+            self._first_fault = str(self._trainer.not_finite)
         return self._skips == self._max_skips
 
     def warn_of_loss(self) -> None:
@@ -229,13 +246,24 @@ class Recovery:
         run, found = self._run, self._newest()
         skipped = f"{run.folder}: {self._skips} steps in a row up to step {done} were not finite"
         if found is None:
-            raise ConfigError(f"{skipped}, before the first checkpoint; {ADVICE}")
+            self._fail_at_skips(done, f"{skipped}, before the first checkpoint", saved=0)
         here = self._rollbacks(since=found.step, until=found.step)
         if here >= self._max_rollbacks:
-            raise ConfigError(
-                f"{skipped}, after {here} rollbacks to step {found.step} and other data; {ADVICE}"
-            )
-        return found, skipped
+            why = f"{skipped}, after {here} rollbacks to step {found.step} and other data"
+            self._fail_at_skips(done, why, saved=found.step)
+        return found, f"{skipped} (at the first, {self._first_fault})"
+
+    def _fail_at_skips(self, done: int, why: str, *, saved: int) -> NoReturn:
+        """End the run with the command that repeats the first of the skipped steps."""
+        taken = done - self._skips
+        if taken > saved:  # skipped steps change nothing, so these are the weights that it had
+            self._keep_weights(taken, is_before_skips=True)
+        config = shlex.quote(str(self._run.folder / "config.yaml"))
+        advice = f"; if training has diverged, {ADVICE}" if taken else ""
+        raise ConfigError(
+            f"{why}. At step {taken + 1}, {self._first_fault}; `pvvae debug {config} --step "
+            f"{taken + 1}` repeats that step and names the module{advice}"
+        )
 
     def _before_collapse(self, done: int) -> tuple[checkpoints.Checkpoint, str]:
         run, verdict = self._run, self._verdict
@@ -259,14 +287,15 @@ class Recovery:
         )
         return found, why
 
-    def _keep_weights(self, done: int) -> Path:
+    def _keep_weights(self, done: int, *, is_before_skips: bool = False) -> Path:
         """Save the present state and log where no run resumes from them, and return that folder."""
         run = self._run
         aside = distributed.from_main(lambda: checkpoints.next_abandoned(run.checkpoints))
         with checkpoints.Writer(aside, keep_last=1) as writer:
-            writer.save(done, write=self._trainer.snapshot(), facts={"score": None})
+            facts = {"score": None} | ({BEFORE_SKIPS: True} if is_before_skips else {})
+            writer.save(done, write=self._trainer.snapshot(), facts=facts)
         distributed.barrier()
-        if distributed.is_main():
+        if distributed.is_main() and (run.folder / "metrics.jsonl").exists():
             shutil.copy(run.folder / "metrics.jsonl", aside)
         say(f"{run.folder}: the weights of step {done} are kept in {aside}")
         return aside

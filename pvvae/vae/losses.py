@@ -262,17 +262,19 @@ class AdaptiveWeight:
     by SSVAE, WF-VAE and Open-Sora). The head is linear in its parameters, so these gradients do not
     depend on the parameters' values: a private copy of the head and its captured input suffice.
     That keeps the engine's own graph, and the parameters that ZeRO has sharded away, out of it.
+    Without a head, the norms are those of the gradients at the reconstruction.
     """
 
     EPSILON = 1e-4  # SSVAE, VQGAN
     LARGEST = 1e4  # SSVAE, VQGAN
 
-    def __init__(self, head: nn.Module, *, largest: float = LARGEST) -> None:
+    def __init__(self, head: nn.Module | None, *, largest: float = LARGEST) -> None:
         """Copy ``head`` before an engine shards it, and listen to its input from then on."""
         self._largest = largest
-        self._copy = deepcopy(head).requires_grad_(True)
+        self._copy = None if head is None else deepcopy(head).requires_grad_(True)
         self._input: Tensor | None = None
-        head.register_forward_pre_hook(self._capture)
+        if head is not None:
+            head.register_forward_pre_hook(self._capture)
 
     def _capture(self, module: nn.Module, args: tuple[Tensor, ...]) -> None:
         self._input = args[0].detach()
@@ -280,8 +282,12 @@ class AdaptiveWeight:
     def gradients(self, reconstruction: Tensor, adversarial: Tensor) -> Tensor:
         """Backpropagate two gradients (B, C, T, H, W) at the head's output to its weights (2, P).
 
-        They add up over the parts of a batch, as the gradients at its outputs do.
+        They add up over the parts of a batch, as the gradients at its outputs do. Without a head,
+        they are (2, 1) squared norms, scaled so that their weighted mean is the whole batch's.
         """
+        if self._copy is None:
+            squares = [one.square().sum() * one.numel() for one in (reconstruction, adversarial)]
+            return torch.stack(squares)[:, None]
         assert self._input is not None, "the head has not run yet"
         parameters = [p for p in self._copy.parameters() if p.dim() > 1]  # weights, not biases
         with torch.enable_grad():
@@ -297,5 +303,7 @@ class AdaptiveWeight:
     def ratio(self, gradients: Tensor) -> Tensor:
         """The scalar adaptive GAN weight, from a batch's (summed) :meth:`gradients` (2, P)."""
         reconstruction, adversarial = torch.linalg.vector_norm(gradients, dim=1)
+        if self._copy is None:
+            reconstruction, adversarial = reconstruction.sqrt(), adversarial.sqrt()
         ratio: Tensor = reconstruction / (adversarial + self.EPSILON)
         return ratio.clamp(0.0, self._largest)

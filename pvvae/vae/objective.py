@@ -22,6 +22,7 @@ from pvvae.data.schedule import MeanOver, MicroBatchDraw
 from pvvae.errors import ConfigError, quoted, said_of
 from pvvae.metrics.lpips import check_side
 from pvvae.model import LatentMask, cells_to_pixels
+from pvvae.training.monitoring.phases import phase
 from pvvae.vae import TERM_PREFIX
 from pvvae.vae.losses import (
     AdaptiveWeight,
@@ -394,8 +395,10 @@ class Objective:
     loss's gradient at no extra cost.
     """
 
-    def __init__(self, config: ObjectiveConfig, *, head: nn.Module, device: torch.device) -> None:
-        """Build the losses. ``head`` is the backbone's last layer, unsharded.
+    def __init__(
+        self, config: ObjectiveConfig, *, head: nn.Module | None, device: torch.device
+    ) -> None:
+        """Build the losses. ``head`` is the backbone's last layer, unsharded, or None.
 
         On the meta device, LPIPS loads no weights.
         """
@@ -407,13 +410,16 @@ class Objective:
         self._adaptive = (
             None
             if config.gan_weighting == "fixed"
-            else AdaptiveWeight(head.to(device), largest=config.max_gan_scale)
+            else AdaptiveWeight(
+                None if head is None else head.to(device), largest=config.max_gan_scale
+            )
         )
-        self._plugins = build_pixel_losses(config, device)
+        self.plugins = build_pixel_losses(config, device)
+        """The modules of ``pixel_losses``, by label."""
 
     def frozen_networks(self, vae: nn.Module) -> nn.ModuleList:
         """The networks that the losses and the regularizers of ``vae`` use outside any engine."""
-        own = nn.ModuleList(m for m in (self.perceptual, *self._plugins.values()) if m is not None)
+        own = nn.ModuleList(m for m in (self.perceptual, *self.plugins.values()) if m is not None)
         held = frozen_in(own, vae)
         own.extend(n for m in vae.modules() if isinstance(m, Regularizer) for n in m.outside)
         return own.extend(held)
@@ -463,9 +469,10 @@ class Objective:
     def _latent_terms(self, micro_batch: MicroBatchOutput) -> dict[str, Tensor]:
         terms = {}
         if micro_batch.has_kl:
-            terms["kl"] = kl_divergence(
-                micro_batch.posterior, micro_batch.observed, kept=micro_batch.kept
-            ).mean()
+            with phase("loss.kl"):
+                terms["kl"] = kl_divergence(
+                    micro_batch.posterior, micro_batch.observed, kept=micro_batch.kept
+                ).mean()
         return terms | {TERM_PREFIX + k: loss for k, loss in micro_batch.latent_losses.items()}
 
     def pixel_gradients(
@@ -493,16 +500,18 @@ class Objective:
         bf16 = self.config.lpips_precision == "bf16"
         weights, target = self.config, x.float()
         mse, diff = weights.weights["mse"], weights.weights["diff"]
-        losses, rec = errors_and_gradient(
-            leaf, target, pixel_weights, weight_mse=mse, weight_diff=diff
-        )
+        with phase("loss.rec"):
+            losses, rec = errors_and_gradient(
+                leaf, target, pixel_weights, weight_mse=mse, weight_diff=diff
+            )
         gradients = {"rec": rec}
 
         def weighted(gradient: Tensor) -> Tensor:
             return gradient if pixel_weights is None else gradient * pixel_weights
 
         for name, loss in self._further_losses(leaf, target, frames, bf16, draws).items():
-            (gradient,) = torch.autograd.grad(weights.weights[name] * loss, leaf)
+            with phase(f"loss.{name.removeprefix(TERM_PREFIX)}"):
+                (gradient,) = torch.autograd.grad(weights.weights[name] * loss, leaf)
             losses[name], gradients[name] = loss, weighted(gradient)
         at_head = None
         if discriminator is not None:
@@ -546,17 +555,19 @@ class Objective:
         """LPIPS and the plugins' losses."""
         losses = {}
         if self.perceptual is not None:
-            losses["lpips"] = self.perceptual(recon, x, frames=frames, bf16=lpips_bf16).mean()
-        for label, module in self._plugins.items():
+            with phase("loss.lpips"):
+                losses["lpips"] = self.perceptual(recon, x, frames=frames, bf16=lpips_bf16).mean()
+        for label, module in self.plugins.items():
             where = f"objective.pixel_losses.{label}"
-            loss = module(recon, x, (draws or Draws.of(0, len(x))).named(where))
+            with phase(f"loss.{label}"):
+                loss = module(recon, x, (draws or Draws.of(0, len(x))).named(where))
             losses[TERM_PREFIX + label] = mean_over_clips(loss, len(x), where=where)
         return losses
 
     def _adversarial_gradient(
         self, leaf: Tensor, discriminator: nn.Module
     ) -> tuple[Tensor, Tensor]:
-        with frozen(discriminator):
+        with phase("loss.gan"), frozen(discriminator):
             dtype = next(discriminator.parameters()).dtype
             logits = discriminator(leaf.to(dtype)).float()
             loss = generator_loss(logits, self.config.gan_loss).mean()

@@ -12,6 +12,7 @@ from arch.interface import Bottleneck, LatentFacts, bottleneck_of, tapped, width
 from pvvae import seeding
 from pvvae.errors import ConfigError, said_of
 from pvvae.model import LatentMask, PredictiveVAE
+from pvvae.training.monitoring.phases import phase
 from pvvae.vae.plugins.interface import (
     Decoded,
     DecoderInput,
@@ -115,26 +116,31 @@ class RegularizedVAE(PredictiveVAE):
         )
         encoded = Encoded(x, mean, logvar, sample, valid)
         inputs = None if target is None else DecoderInput(z, target, kept, known)
-        losses, codes = (
-            _examine(self._bottlenecks[0], entered[0], entered[1], valid) if entered else ({}, None)
-        )
+        losses: dict[str, Tensor] = {}
+        codes = None
+        if entered:
+            with phase(f"loss.{BOTTLENECK}"):
+                losses, codes = _examine(self._bottlenecks[0], entered[0], entered[1], valid)
         modules = dict(zip(self._configs, self.regularizers, strict=True))
         for label, config in self._configs.items():
             if label in self._blocks:
                 continue
             where = f"objective.regularizers.{label}"
-            loss, inputs = modules[label](encoded, inputs, draws.named(where))
+            with phase(f"loss.{label}"):
+                loss, inputs = modules[label](encoded, inputs, draws.named(where))
             if isinstance(config, LatentLossConfig):
                 losses[label] = mean_over_clips(loss, len(x), where=where)
             if inputs is not None:
                 inputs = inputs._replace(z=inputs.z.to(z.dtype))
         z, pixels, kept, _ = inputs or DecoderInput(z, x, kept, known)
-        with tapped(self._taps, chain(*self._blocks.values()), z.shape[2:]) as features:
+        blocks_read = chain(*self._blocks.values())
+        with phase("decoder"), tapped(self._taps, blocks_read, z.shape[2:]) as features:
             recon = self.backbone.decode_padded(z, observed)
         for label, blocks in self._blocks.items():
             where = f"objective.regularizers.{label}"
             decoded = Decoded(pixels.to(x.dtype), recon, z, kept, draws.named(where))
-            loss = modules[label](tuple(features[i].to(x.dtype) for i in blocks), decoded)
+            with phase(f"loss.{label}"):
+                loss = modules[label](tuple(features[i].to(x.dtype) for i in blocks), decoded)
             losses[label] = mean_over_clips(loss, len(x), where=where)
         return recon, posterior.mean, posterior.logvar, losses, inputs, codes
 

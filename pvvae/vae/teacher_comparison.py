@@ -14,6 +14,7 @@ from pvvae.data.video.pixels import in_8_bits, to_pixels, to_uint8
 from pvvae.files import write_array, write_json
 from pvvae.metrics.per_frame import to_unit
 from pvvae.metrics.pixel_errors import clip_psnrs
+from pvvae.model import head_of
 from pvvae.pretrained.runs import checkpoint_of, load_vae
 from pvvae.vae import TEACHER_COMPARISON
 from pvvae.vae.config import VAETrainingConfig
@@ -33,7 +34,7 @@ def compare_with_teacher(config: VAETrainingConfig) -> None:
     numbers = [number for number, sample in enumerate(clips.samples) if sample in side]
     teacher, student = load_teacher(config.teacher).to(device), load_vae(run).backbone.to(device)
     losses = ObjectiveConfig(lpips_net=config.objective.lpips_net, gan_weighting="fixed")
-    objective = Objective(losses, head=student.head, device=device)
+    objective = Objective(losses, head=head_of(student), device=device)
     rows: dict[str, list[tuple[float, float, float]]] = defaultdict(list)
     for index, clip in enumerate(map(clips.__getitem__, numbers)):
         x = to_pixels(clip.frames).to(device)

@@ -19,6 +19,7 @@ from pvvae.data.usage import record_data
 from pvvae.distributed.collectives import divide_by_sp_size
 from pvvae.distributed.micro_batches import own_micro_batches, sp_group_and_count
 from pvvae.engine import Engine, KernelFlags, compile_static, share_clips, step_all_or_none
+from pvvae.model import head_of
 from pvvae.pretrained.runs import checkpoint_of
 from pvvae.run import checkpoints
 from pvvae.run.declarations import read_provenance
@@ -33,7 +34,17 @@ from pvvae.training.monitoring.latent_health import (
     load_moments,
     moments_state,
 )
-from pvvae.training.monitoring.throughput import CountFlops, MicroBatchWork, Wait, Work, peak_flops
+from pvvae.training.monitoring.phases import phase
+from pvvae.training.monitoring.throughput import (
+    SOURCE_PREFIX,
+    CountFlops,
+    MicroBatchWork,
+    Wait,
+    Work,
+    peak_flops,
+)
+from pvvae.training.trainer import NotFinite, norms_of_parts
+from pvvae.vae import TERM_PREFIX
 from pvvae.vae.config import VAETrainingConfig, build_discriminator, build_vae
 from pvvae.vae.losses import Anchors, discriminator_loss, lecam
 from pvvae.vae.objective import (
@@ -46,7 +57,7 @@ from pvvae.vae.objective import (
     reconstruct,
 )
 from pvvae.vae.plugins import Draws, Grid
-from pvvae.vae.regularized import regularized
+from pvvae.vae.regularized import RegularizedVAE, regularized
 from pvvae.vae.step_zero import DataFit, copy_from_teacher
 from pvvae.vae.validation import HeldOut
 
@@ -81,7 +92,7 @@ class DiscriminatorTrainer:
             Losses and logits, one scalar each, as means over the clips.
         """
         both = torch.cat([x, recon.detach()]).to(self.engine.dtype)
-        with self.engine.state.counting(weight > 0):
+        with phase("discriminator"), self.engine.state.counting(weight > 0):
             real, fake = self.engine(both).float().chunk(2)
         loss = discriminator_loss(real, fake, self._objective.gan_loss).mean()
         values = {"discriminator": loss, "logit_real": real.mean(), "logit_fake": fake.mean()}
@@ -280,7 +291,7 @@ class VAETrainer:
         grids = (Grid.of(vae.backbone, (b.frames, b.height, b.width)) for b in config.data.buckets)
         self.tokens = [grid.groups * grid.height * grid.width for grid in grids]
         """Latent cells of a clip, by bucket."""
-        self._channels = vae.backbone.latent_channels
+        self.backbone = vae.backbone
         fit = DataFit(vae.backbone, self.data)
         if config.init is None:
             fit.initialise(run.checkpoints)
@@ -288,9 +299,14 @@ class VAETrainer:
         if freeze_encoder:
             vae.freeze_encoder()
         vae = regularized(vae, config.objective.active_regularizers, seed=config.seed)
+        self.parts = {"encoder": vae.backbone.encoder, "decoder": vae.backbone.decoder}
+        """The networks that the generator's engine trains, by their names in the log."""
+        if isinstance(vae, RegularizedVAE):
+            labels = (TERM_PREFIX + label for label in config.objective.active_regularizers)
+            self.parts |= zip(labels, vae.regularizers, strict=True)
         share_clips(vae.backbone, sp_size=sp_size)
         self.objective = Objective(
-            config.objective, head=vae.backbone.head, device=distributed.device()
+            config.objective, head=head_of(vae.backbone), device=distributed.device()
         )
         self.kernels = KernelFlags.of(config.engine, config.discriminator_engine)
         lpips = self.objective.perceptual
@@ -324,6 +340,7 @@ class VAETrainer:
             self.generator, vae.backbone, objective=config.objective, seed=config.seed
         )
         self.discriminator = self._build_discriminator()
+        self.not_finite = NotFinite()
         self.wait = Wait()
         self.work = Work(count if peak_flops(config.watch.peak_tflops) else None)
         self._squares: dict[str, Tensor] = {}
@@ -389,7 +406,26 @@ class VAETrainer:
             self.work.add(self._work(micro_batch, step))
             # DeepSpeed counts the micro-batches, and updates the weights after the last one.
             taken = step_all_or_none(self._rates(step), losses=sums.losses.values())
-        return self._conclude(sums) if taken else None
+        if taken:
+            return self._conclude(sums) | self._source_counts(batches)
+        squares = self.generator.parameter_squares()
+        if self.discriminator is not None and self._discriminator_learns(step):
+            theirs = self.discriminator.engine.parameter_squares().items()
+            squares |= {f"discriminator.{name}": square for name, square in theirs}
+        terms = {k: v for k, v in sums.losses.items() if not k.startswith(("logit_", "gan_scale"))}
+        self.not_finite = NotFinite.among(terms, sums.squares, squares)
+        return None
+
+    def _source_counts(self, batches: Sequence[ClipBatch]) -> dict[str, Tensor]:
+        """This process's share of the step's clips from each data set, if several are mixed."""
+        if not (more := self.config.data.more):
+            return {}
+        sources = [source for batch in batches if batch.draw.counted for source in batch.sources]
+        counts = {
+            f"{SOURCE_PREFIX}{i}": torch.full((), sources.count(i), device=distributed.device())
+            for i in range(1 + len(more))
+        }
+        return divide_by_sp_size(counts, sp_size=self.config.sequence_parallel)
 
     def _forward(self, batch: ClipBatch, *, graph: bool = True) -> MicroBatchOutput:
         with self.work.forward.measured():
@@ -472,11 +508,13 @@ class VAETrainer:
         squares = distributed.sum_(torch.stack(list(self._squares.values()))).sqrt().tolist()
         values = {"lr": self.config.optimizer.rate(step, self.config.steps), **self.norms(step)}
         values |= {f"grad_{name}": norm for name, norm in zip(self._squares, squares, strict=True)}
+        engine = self.generator
+        values |= norms_of_parts(engine.parameter_squares(), engine.network, self.parts)
         assert self._moments is not None, "no step has been taken"
         bottleneck = bottleneck_of(self.generator.network)
         health = latent_health(
             distributed.sum_(self._moments),
-            channels=self._channels,
+            channels=self.backbone.latent_channels,
             has_kl=bottleneck is None or bottleneck.has_kl,
         )
         self._moments = None

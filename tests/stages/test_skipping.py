@@ -128,7 +128,8 @@ def test_a_run_gives_up_when_other_data_do_not_help(shards, tmp_path, spoil):
     spoil(3, 4)
     with pytest.raises(
         ConfigError,
-        match=r"2 steps in a row up to step 5 were not finite, after 1 rollbacks to step 2 .*; try",
+        match=r"2 steps in a row up to step 5 were not finite, after 1 rollbacks to step 2 "
+        r".* At step 4, the loss terms mse, diff, lpips, .* were not finite; .* --step 4` .*, try",
     ):
         run_stage("predictive", shards, tmp_path, *SHORT)
 

@@ -20,7 +20,7 @@ from pvvae.denoiser.loss import denoising_loss, with_terms
 from pvvae.denoiser.trainer import DenoiserTrainer
 from pvvae.engine.processes import bare_engine
 from pvvae.run import checkpoints
-from pvvae.training.trainer import Trainer
+from pvvae.training.trainer import NotFinite, Trainer
 from pvvae.vae.config import build_discriminator, build_vae
 from pvvae.vae.losses import discriminator_loss
 from pvvae.vae.objective import Objective, reconstruct
@@ -46,7 +46,7 @@ class BareVAE:
         self._batches = trainer.data.iterate(0, trainer.micro_batches)
         vae = regularized(build_vae(config), config.objective.active_regularizers, seed=config.seed)
         self._objective = Objective(
-            config.objective, head=vae.backbone.head, device=distributed.device()
+            config.objective, head=getattr(vae.backbone, "head", None), device=distributed.device()
         )
         self._generator = bare_engine(vae, config=config.engine, optimizer=config.optimizer)
         self._discriminator = bare_engine(
@@ -128,6 +128,11 @@ class Alternating:
         self.first: dict[str, Tensor] = {}
         """This process's share of the first step's loss, under ``bare`` and ``loop``."""
         self._began: Lap | None = None
+
+    @property
+    def not_finite(self) -> NotFinite:
+        """Why the trainer has skipped a step."""
+        return self._trainer.not_finite
 
     def start(self, step: int, *, rollbacks: int) -> None:
         """Get the trainer ready."""

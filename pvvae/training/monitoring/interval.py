@@ -19,7 +19,7 @@ from pvvae.errors import ConfigError
 from pvvae.files import append_text, write_json
 from pvvae.run.checkpoints import Write
 from pvvae.run.progress import say
-from pvvae.training.monitoring.throughput import Wait, Work, pace
+from pvvae.training.monitoring.throughput import SOURCE_PREFIX, Wait, Work, pace
 
 # --- The time of each rank
 
@@ -291,7 +291,8 @@ class LogInterval:
         means: dict[str, float | str] = {}
         for name in sorted({name for step in steps for name in step}):
             parts = [step[name] for step in steps if name in step]
-            means[name] = sum(parts) / len(parts)
+            is_count = name.startswith(SOURCE_PREFIX)
+            means[name] = round(sum(parts)) if is_count else sum(parts) / len(parts)
         means["skipped"] = unlogged.count - len(steps)
         means |= self._spiked(steps, unlogged.norms)
         if unlogged.replaced:
@@ -338,7 +339,11 @@ class LogInterval:
             return {}
         found = []
         for step, norms in zip(steps, all_norms, strict=True):
-            losses = {name: value for name, value in step.items() if name not in COUNTS}
+            losses = {
+                name: value
+                for name, value in step.items()
+                if name not in COUNTS and not name.startswith(SOURCE_PREFIX)
+            }
             found.append(self._spikes.look(losses | norms))
         names = sorted({name for names in found for name in names})
         spikes: dict[str, float | str] = {"spikes": sum(map(bool, found))}

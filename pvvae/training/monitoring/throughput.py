@@ -79,6 +79,10 @@ def _cuda_event() -> torch.cuda.Event:
     return torch.cuda.Event(enable_timing=True)  # type: ignore[no-untyped-call]
 
 
+SOURCE_PREFIX = "clips_of_source_"
+"""With a number, the logged count of clips from one data set of a mix; ``data.train`` is 0."""
+
+
 def pace(
     *,
     seconds: float,

@@ -153,3 +153,17 @@ def test_a_frozen_network_comes_back_as_it_was():
 def test_a_ratio_outside_0_to_1_is_refused(ratio):
     with pytest.raises(ValueError, match="max_drop_ratio must be in"):
         weights(max_drop_ratio=ratio)
+
+
+def test_without_a_head_the_scale_matches_the_gradients_at_the_whole_reconstruction():
+    torch.manual_seed(0)
+    discriminator = discriminator_config().build()
+    objective = Objective(ObjectiveConfig(weight_lpips=0.0, weight_gan=1.0), head=None, device=CPU)
+    x, recon = torch.rand(2, 4, 3, 5, 32, 32) * 2 - 1
+    one, rest, whole = (
+        objective.pixel_gradients(recon[part], x[part], discriminator=discriminator)
+        for part in (slice(1), slice(1, 4), slice(4))
+    )
+    wanted = whole.gradients["rec"].norm() / whole.gradients["gan"].norm()
+    scale = objective.scale(one.at_head / 4 + 3 * rest.at_head / 4)
+    assert float(scale) == pytest.approx(float(wanted), rel=1e-2)
