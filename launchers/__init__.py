@@ -4,7 +4,8 @@ Begin with ``cli.py``, which parses a command line and calls a module in ``comma
 ``pipelines``, ``studies`` and ``tables`` each turn a YAML file into a graph of jobs, which ``jobs``
 defines and runs locally, and ``slurm`` submits. ``recipe`` applies variables such as ``videos=``
 and ``size=``, ``tuning`` finds a stage's fastest options, ``status`` reports on runs, ``doctor``
-checks a machine, ``gpu_checks`` tests the product on its GPUs, and ``bench`` has the benchmarks.
+checks a machine, ``gpu_checks`` tests the product on its GPUs, ``debugging`` examines a network,
+and ``bench`` has the benchmarks.
 
 Commands share ``arguments.py`` (declaring options), ``outputs.py`` (what may be overwritten),
 ``closing.py`` (terminal output), ``shipped_configs.py`` (finding configs), ``tile_options.py`` and

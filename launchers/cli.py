@@ -26,7 +26,7 @@ GROUPS = {
     "train": ("pipeline", "data", "train", "configs", "status", "watch", "report"),
     "use a model": ("demo", "sample", "reconstruct", "predict", "export", "push"),
     "compare": ("study", "evaluate", "metrics", "compare", "analyze", "probe"),
-    "check a machine": ("plan", "dry_run", "doctor", "bench", "weights", "completion"),
+    "check a machine": ("plan", "dry_run", "debug", "doctor", "bench", "weights", "completion"),
 }
 """The commands under each heading of the help."""
 FOLDERS = dict(zip(GROUPS, ("training", "using", "comparing", "checking"), strict=True))

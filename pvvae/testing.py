@@ -25,6 +25,7 @@ from pvvae import seeding
 from pvvae.engine import recompute
 from pvvae.engine.buffers import extra_state_line, hold_state_in_buffers
 from pvvae.errors import ConfigError
+from pvvae.model import head_of
 
 __all__ = ["check_network"]
 
@@ -47,7 +48,8 @@ def check_network(config: NetworkConfig, *, tolerance: float = 1e-5, side: int =
     check = _Check(config, tolerance, side)
     gpus = range(len(torch.cuda.default_generators))  # none, unless CUDA has started
     with torch.random.fork_rng(devices=gpus), seeding.drawing_from(seeding.host_state()):
-        found = [*check.storage()] or [*check.state(), *check.segments(), *check.gradients()]
+        found = [*check.storage()] or [*check.finite()]
+        found = found or [*check.state(), *check.segments(), *check.gradients()]
         if not found and isinstance(network := check.built().eval(), Backbone):
             with torch.no_grad():
                 for subject in (check.shapes, check.causality, check.streaming):
@@ -128,6 +130,19 @@ class _Check:
             if name not in new or new[name].shape != value.shape:
                 yield f"{name} gets its shape only in training; register it with that shape"
 
+    def finite(self) -> Iterator[str]:
+        """Outputs and gradients are finite."""
+        network, hint = self.built().train(), "`pvvae debug` names the module and the line"
+        with torch.enable_grad():
+            outputs = self._run(network)
+            if not all(one.isfinite().all() for one in outputs):
+                yield f"its output is not finite; {hint}"
+                return
+            torch.autograd.backward([one.square().mean() for one in outputs if one.requires_grad])
+        named = ((name, p.grad) for name, p in network.named_parameters() if p.grad is not None)
+        if spoiled := [name for name, gradient in named if not gradient.isfinite().all()]:
+            yield f"the gradient of {spoiled[-1]} is not finite; {hint}"
+
     def gradients(self) -> Iterator[str]:
         """No random draw leaves a parameter out of a pass, since ZeRO waits for all gradients."""
         network, reached = self.built().train(), list[set[str]]()
@@ -192,7 +207,8 @@ class _Check:
         if not plain.segments:
             return
         inside = [module for segment in plain.segments for module in segment.modules()]
-        head = set(plain.head.modules()) if isinstance(plain, Backbone) else set()
+        last = head_of(plain) if isinstance(plain, Backbone) else None
+        head = set() if last is None else set(last.modules())
         if len(inside) != len(set(inside)) or not set(inside) <= set(plain.modules()) - head:
             yield "its segments must be its own modules, without another segment or the head inside"
             return

@@ -12,9 +12,9 @@ from typing import Any
 
 import torch
 
-from arch.interface import Backbone, PeerConfig
-from launchers.jobs.command import StageCommand
-from launchers.jobs.graph import Job
+from arch.interface import Backbone, DenoiserConfig, PeerConfig
+from launchers.jobs.command import Command, StageCommand
+from launchers.jobs.graph import Job, stage_job
 from pvvae import config as codec
 from pvvae.data.clip_shape import latent_grid
 from pvvae.data.latents.metadata import encoder_digest
@@ -55,6 +55,16 @@ def broken_links(jobs: Sequence[Job]) -> Iterator[str]:
             except ConfigError as error:
                 failed.add(job.batch)
                 yield str(error)
+
+
+def with_coming_latents(
+    command: StageCommand, commands: Sequence[Command]
+) -> tuple[DenoiserConfig, tuple[int, int, int] | None]:
+    """A stage's denoiser, and the size (t, h, w) of its latents if ``commands`` will make them."""
+    job, jobs = stage_job(command), [stage_job(c) for c in commands if isinstance(c, StageCommand)]
+    if (latents := _Chain(jobs)._latents(job.config)) is None:
+        return job.config.denoiser, None
+    return _fitted(job, latents).denoiser, latents.shape[1:]
 
 
 class _Chain:

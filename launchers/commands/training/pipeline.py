@@ -157,17 +157,17 @@ def _pipeline(arguments: argparse.Namespace) -> int:
 def _show_config(pipeline: Pipeline, name: str) -> None:
     """Print one stage's config as YAML. Only that goes to stdout, so it can be saved as a file."""
     with redirect_stdout(sys.stderr):  # DeepSpeed prints as it is imported
-        text = _stage_named(pipeline, name).explained()
+        text = stage_named(pipeline, name, option="--show-config").explained()
     for line in (*pipeline.notes, *pipeline.problems):
         print(f"pvvae: {one_line(line)}", file=sys.stderr)
     print(text, end="")
 
 
-def _stage_named(pipeline: Pipeline, name: str) -> StageCommand:
+def stage_named(pipeline: Pipeline, name: str, *, option: str) -> StageCommand:
     """The command of the run folder ``name``, or of the only stage with that name.
 
     Raises:
-        ConfigError: if there is none, or more than one.
+        ConfigError: about ``option``, if there is none, or more than one.
     """
     from launchers.jobs.command import StageCommand
     from launchers.recipe import Stage
@@ -179,12 +179,10 @@ def _stage_named(pipeline: Pipeline, name: str) -> StageCommand:
     found = found or [i for i, stage in enumerate(stages) if name in stage.names]
     if not found:
         known = ", ".join(dict.fromkeys(stage.kind for stage in stages)) or "none"
-        raise ConfigError(
-            f"--show-config: no stage is called {quoted(name)}; this pipeline has {known}"
-        )
+        raise ConfigError(f"{option}: no stage is called {quoted(name)}; this pipeline has {known}")
     if len(folders := dict.fromkeys(str(runs[i]) for i in found)) > 1:
         raise ConfigError(
-            f"--show-config: several stages are called {quoted(name)}; give one of their run "
+            f"{option}: several stages are called {quoted(name)}; give one of their run "
             f"folders: {', '.join(folders)}"
         )
     return commands[found[-1]]
