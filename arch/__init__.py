@@ -8,6 +8,7 @@ network is one file here that registers its config (``registry.py``); ``pca.py``
 - The denoisers are ``latte.py`` and ``tube``, and ``discriminator.py`` has the PatchGANs.
 - ``layers`` has the shared building blocks, including the attention kernels.
 - ``peers`` wraps other projects' VAEs for comparison, and ``interop`` loads their weights.
+- ``plugins.py`` imports a user's own networks, with the modules beside them.
 - The whole project uses ``ranges.py`` (bounds of config values) and ``offline.py`` (the switch that
   forbids downloads).
 

@@ -6,16 +6,18 @@ uses and no others.
 
 import functools
 import importlib
-import importlib.util
 import inspect
 import pkgutil
 import re
 import sys
-from collections.abc import Callable
+from collections.abc import Callable, Iterable, Iterator
+from contextlib import contextmanager
 from contextvars import ContextVar
 from pathlib import Path
 from types import ModuleType
 from typing import Any
+
+from arch.plugins import COPIED_AS, are_versions, copy_around, import_plugin, plugin_file, source_of
 
 SHIPPED = ("arch.", "pvvae.")
 """The name prefixes of the project's own modules."""
@@ -26,6 +28,9 @@ _packages: dict[type[Any], str] = {}
 _shipped: dict[type[Any], dict[str, type[Any]]] = {}
 _members: dict[type[Any], dict[str, type[Any]]] = {}
 """The members that users have registered."""
+_added: dict[str, dict[tuple[type[Any], str], type[Any]]] = {}
+"""By the module of a plugin, the members that importing it has registered."""
+_borrowed: set[type[Any]] = set()
 
 
 def family_in[ConfigClassT: type[Any]](package: str) -> Callable[[ConfigClassT], ConfigClassT]:
@@ -46,7 +51,8 @@ def register[ConfigClassT: type[Any]](
 
     Raises:
         ValueError: if another class of the family already has the name. The same class may come
-            again, since a user can import a file that is also loaded as a plugin.
+            again, since a user can import a file that is also loaded as a plugin, and so may
+            the version of it in a stored copy.
     """
 
     def add(config: ConfigClassT) -> ConfigClassT:
@@ -54,8 +60,9 @@ def register[ConfigClassT: type[Any]](
         if not is_shipped:
             _import_members(family)
         taken = _registered(family).get(name, config)
-        if taken is not config and not _is_same_source(taken, config):
-            raise ValueError(f"{family.__name__} {name!r} is already in {taken.__module__}")
+        is_version = are_versions(taken, config) and not taken.__module__.startswith(SHIPPED)
+        if taken is not config and not (is_version or _is_same_source(taken, config)):
+            raise ValueError(f"{family.__name__} {name!r} is already in {_place_of(taken)}")
         (_shipped if is_shipped else _members).setdefault(family, {})[name] = config
         config.name = name
         if not is_shipped and inspect.isfunction(inspect.getattr_static(config, "build", None)):
@@ -63,6 +70,11 @@ def register[ConfigClassT: type[Any]](
         return config
 
     return add
+
+
+def _place_of(config: type[Any]) -> str | Path:
+    is_shipped = config.__module__.startswith(SHIPPED)
+    return config.__module__ if is_shipped else module_file(config.__module__) or config.__module__
 
 
 def _also_on_meta(build: Callable[..., Any]) -> Callable[..., Any]:
@@ -130,7 +142,7 @@ def default_name(family: type[Any]) -> str | None:
 
 def file_name(config: type[Any]) -> str:
     """The name of the project's or the plugin's file that defines a class, without its ending."""
-    return re.sub(r"^(?:plugin_(.*)_[0-9a-f]+$|.*\.)", r"\1", config.__module__)
+    return config.__module__.rpartition(".")[2]
 
 
 def _kind(family: type[Any]) -> str:
@@ -182,32 +194,63 @@ def _modules_in(package: str) -> list[str]:
     return [one.name for one in pkgutil.iter_modules(importlib.import_module(package).__path__)]
 
 
+def added() -> dict[tuple[type[Any], str], type[Any]]:
+    """The members that users have registered, by family and name."""
+    return {(f, name): one for f, table in _members.items() for name, one in table.items()}
+
+
+def files_of(classes: Iterable[type[Any]], *, any_file: bool = False) -> list[Path]:
+    """The plugins that have registered these classes, in the order in which they were loaded.
+
+    With ``any_file``, the files of those that the user has imported follow.
+    """
+    left = {
+        one for one in classes if "name" in vars(one) and not one.__module__.startswith(SHIPPED)
+    }
+    names = []
+    for name, members in _added.items():
+        own = {one for one in left if one in members.values() or one.__module__ == name}
+        names, left = names + [name] * bool(own), left - own
+    names += sorted({one.__module__ for one in left if any_file})
+    files = ((getattr(sys.modules.get(n), COPIED_AS, None), module_file(n)) for n in names)
+    return list(filter(None, (copy if copy and copy.is_file() else own for copy, own in files)))
+
+
 def load_plugin(path: Path) -> ModuleType:
-    """Import a user's file, once for each path, and return its module.
+    """Import a user's file or package, or its copy in use, and return its module.
 
     If the user has imported the file, that module is returned, so that its classes are the user's.
+    Among the versions of a plugin, the one that was loaded last has its names.
 
     Raises:
         FileNotFoundError: if there is no such file.
     """
-    path = path.resolve()
-    if not path.is_file():
-        raise FileNotFoundError(f"no plugin file {path}")
-    module_name = f"plugin_{path.stem}_{abs(hash(str(path))):x}"
-    if module_name in sys.modules:
-        return sys.modules[module_name]
-    for name in list(sys.modules):
-        if name.rpartition(".")[2] == path.stem and module_file(name) == path:
-            return sys.modules[name]
-    CHECK_CODE.get()(path)
-    spec = importlib.util.spec_from_file_location(module_name, path)
-    assert spec is not None
-    assert spec.loader is not None  # a .py path always has one
-    module = importlib.util.module_from_spec(spec)
-    sys.modules[module_name] = module  # dataclasses look their module up while they are made
-    try:
-        spec.loader.exec_module(module)
-    except BaseException:
-        del sys.modules[module_name]
-        raise
+    file, before = source_of(plugin_file(path)), added()
+    if not file.is_file():
+        raise FileNotFoundError(f"no plugin file {file}")
+    stem = file.parent.name if file.stem == "__init__" else file.stem
+    named = (name for name in list(sys.modules) if name.rpartition(".")[2] == stem)
+    module = next((sys.modules[name] for name in named if module_file(name) == file), None)
+    if module is None or copy_around(file):  # a copy may have been replaced by another
+        if file == plugin_file(path):  # whoever uses a copy has checked it
+            CHECK_CODE.get()(file)
+        module = import_plugin(file)
+    own = _added.setdefault(module.__name__, {})
+    own |= {key: one for key, one in added().items() if before.get(key) is not one}
+    for (family, name), one in own.items():
+        if (family, name) in before and are_versions(_members[family][name], one):
+            _members[family][name] = one
+    _borrowed.difference_update(own.values())
     return module
+
+
+@contextmanager
+def borrowing() -> Iterator[None]:
+    """Let the plugins that the block loads have their names, and then give those names back."""
+    before = {key: one for key, one in added().items() if one not in _borrowed}
+    try:
+        yield
+    finally:
+        for (family, name), one in before.items():
+            _members[family][name] = one
+        _borrowed.update(set(added().values()) - set(before.values()))

@@ -11,8 +11,8 @@ import signal
 import sys
 import threading
 import time
-from collections.abc import Mapping, Sequence
-from contextlib import AbstractContextManager, nullcontext, suppress
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import AbstractContextManager, ExitStack, contextmanager, nullcontext, suppress
 from pathlib import Path
 from types import FrameType
 from typing import Any
@@ -55,6 +55,7 @@ from pvvae.errors import ConfigError
 from pvvae.files import write_text
 from pvvae.outages import OUTAGE, OutageError, naming_outages
 from pvvae.run.folder import checkpoint_folders, is_finished
+from pvvae.run.own_code import running
 from pvvae.run.processes import STOP_FILE_VARIABLE, STOPPED, lock_folder
 from pvvae.run.resume import check_same_config, is_done
 from pvvae.study.spec.variations import Sweep
@@ -125,6 +126,7 @@ def _measure(arguments: argparse.Namespace) -> int:
 
 def _array_task(task: ArrayTask) -> int:
     """Run a study's task: a stage like any other job, and a command directly on this node."""
+    os.environ.update(task.variables)
     if task.done:
         status = _say(f"{task.run}: finished already", 0)
     else:
@@ -153,6 +155,23 @@ def _extend(task: ArrayTask, sweep: Sweep | None, *, patience: float) -> None:
 
 
 def _job(path: Path, overrides: Sequence[str], task: ArrayTask | None = None) -> int:
+    with ExitStack() as stack:
+        with _noting_mistake(task):
+            stack.enter_context(running(path, read_overrides(overrides)))
+        return _attempt(path, overrides, task)
+
+
+@contextmanager
+def _noting_mistake(task: ArrayTask | None) -> Iterator[None]:
+    try:
+        yield
+    except ConfigError as error:
+        if task is not None:
+            task.note(MISTAKE, seconds=0.0, why=str(error))
+        raise
+
+
+def _attempt(path: Path, overrides: Sequence[str], task: ArrayTask | None) -> int:
     job = current_job()
     nodes = job_nodes()
     count_step_gpus(srun_words(nodes))
@@ -211,12 +230,8 @@ def _tuned(
     from launchers.tuning.choice import tuned
     from stages import program
 
-    try:
+    with _noting_mistake(task):
         sets = tuned(program.resume(path, read_overrides(overrides)).config, _group(nodes))
-    except ConfigError as error:
-        if task is not None:
-            task.note(MISTAKE, seconds=0.0, why=str(error))
-        raise
     return [write_override(key, value) for key, value in sets.items()]
 
 
@@ -250,15 +265,11 @@ def _checked_run(
     """Check a config against its run folder and this job; return the folder and the config."""
     from stages import program
 
-    try:
+    with _noting_mistake(task):
         config = program.resume(path, read_overrides(overrides)).config
         plain = program.resolved(config)
         check_same_config(Path(config.run), plain, config)
         settle_allocation(plain["stage"], config, nodes=nodes)
-    except ConfigError as error:
-        if task is not None:
-            task.note(MISTAKE, seconds=0.0, why=str(error))
-        raise
     return Path(config.run), plain
 
 

@@ -26,7 +26,7 @@ OWN = frozenset(
         *(".alive", "inherited.json", "baseline", "generator.json", "rate.json", "first.json"),
         *("inputs.json", "samples.mp4", ".files.json", "nearest", "nearest.json", "deepspeed"),
         *("plugin_metrics.json", "mirroring.json", "origins.yaml", "tracked.json"),
-        *(".scored_clips.json", ".tiles.json"),
+        *(".scored_clips.json", ".tiles.json", "code_copy"),
     )
 )
 """The files and folders that a run itself writes into its folder."""

@@ -38,8 +38,9 @@ def network_digest(network: nn.Module, settings: object) -> str:
     """A digest of a network's weights, of its ``settings``, and of the user's code in it."""
     import torch
 
+    from arch.plugins import LIBRARIES, original_of
     from arch.registry import SHIPPED
-    from pvvae.run.code import LIBRARIES, edits_among, imported_files
+    from pvvae.run.code import edits_among, imported_files
 
     digest = hashlib.sha256(json.dumps(settings, sort_keys=True, default=str).encode())
     for name, value in sorted(network.state_dict().items()):
@@ -54,7 +55,7 @@ def network_digest(network: nn.Module, settings: object) -> str:
                 ours.add(file)
             elif LIBRARIES.isdisjoint(file.parts) and not kind.__module__.startswith(SHIPPED):
                 digest.update(file.read_bytes())
-                own.add(file.resolve())
+                own.add(original_of(file.resolve()))
     for edit in sorted(edits_among(imported_files(own | ours) - own).values()):
         digest.update(edit.encode())
     return digest.hexdigest()

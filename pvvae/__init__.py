@@ -9,7 +9,7 @@ Begin with ``model.py``, which is the idea of the paper. The networks are in the
 - Using a model: ``pretrained`` finds and loads it, ``autoencoder`` and ``diffusers`` run it, and
   ``latents.py`` reads its stored latents.
 - ``stored`` brings what earlier releases stored into today's form.
-- ``testing.py`` checks a user's network.
+- ``testing.py`` checks a user's network, and ``arch_edits.py`` keeps track of their edits of ours.
 - Single modules serve all of them, such as ``errors.py``, ``seeding.py``, ``files.py`` (atomic
   writes), ``formats.py`` (version stamps), ``addresses.py`` (URLs), ``outages.py`` (waiting for
   storage), ``accelerator.py`` (CUDA) and ``allocation.py`` (a job's GPUs and network).
@@ -24,10 +24,24 @@ Those are the core, which imports none of the following:
 - ``runs.py`` reads runs as data frames.
 """
 
+import os
 import sys
+from importlib.machinery import ModuleSpec
 
-from pvvae.packages import ClashGuard
+from pvvae.packages import ARCH_VARIABLE, ClashGuard
 
 __version__ = "0.10.0"
 
-sys.meta_path.insert(0, ClashGuard())
+
+class _ChosenArch:
+    """Import hook that finds the version of ``arch`` which a run was planned with."""
+
+    def find_spec(self, name: str, path: object = None, target: object = None) -> ModuleSpec | None:
+        if not (name.startswith("arch.") and ARCH_VARIABLE in os.environ):
+            return None
+        from pvvae.arch_edits import spec_in_arch
+
+        return spec_in_arch(name)
+
+
+sys.meta_path[:0] = [ClashGuard(), _ChosenArch()]

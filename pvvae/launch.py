@@ -1,9 +1,12 @@
 """``python -m pvvae.launch MODULE ...``: like ``python -m MODULE``, but never a user's namesake."""
 
 import importlib.util
+import os
 import runpy
 import signal
 import sys
+from collections.abc import Iterator, Mapping
+from contextlib import contextmanager
 
 from pvvae.packages import pin
 
@@ -38,6 +41,19 @@ def _exists(module: str) -> bool:
 def python_module(module: str) -> list[str]:
     """The command line that runs one of our modules in a new process."""
     return [sys.executable, "-m", "pvvae.launch", module]
+
+
+@contextmanager
+def exported(variables: Mapping[str, str]) -> Iterator[None]:
+    """Set variables for this process and those that it starts during the block."""
+    before = {name: os.environ[name] for name in variables if name in os.environ}
+    os.environ.update(variables)
+    try:
+        yield
+    finally:
+        for name in variables:
+            del os.environ[name]
+        os.environ.update(before)
 
 
 if __name__ == "__main__":

@@ -13,6 +13,8 @@ HOME = Path(__file__).absolute().parents[1]
 SIBLINGS = ("arch", "stages", "launchers")
 PINNING = ("pvvae.launch", "launchers.__main__", "stages.__main__", "pvvae.utf8")
 """Modules that are imported before :func:`pin` is called, and do not need ``arch`` until then."""
+ARCH_VARIABLE = "PYTHON_PVVAE_ARCH"
+"""Chooses the version of ``arch`` that a process imports; see ``arch_edits.py``."""
 
 
 class _Pinned:

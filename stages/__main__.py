@@ -10,7 +10,7 @@ import traceback
 from collections.abc import Callable, Sequence
 from contextlib import AbstractContextManager
 from pathlib import Path
-from typing import NoReturn
+from typing import Any, NoReturn
 
 from pvvae.packages import pin
 from pvvae.utf8 import restart_in_utf8
@@ -45,12 +45,15 @@ UNREADABLE = (PermissionError, IsADirectoryError, NotADirectoryError)
 temporary, so a job retries after them."""
 
 
-def main(words: Sequence[str] | None = None, *, check_first: bool = False) -> int:
+def main(
+    words: Sequence[str] | None = None, *, check_first: bool = False, may_restart: bool = False
+) -> int:
     """Run a stage, and return the exit status.
 
     0 means done; 2 a user error, which one process reports in one line; 74 that storage stayed
     away; 75 that the run saved and stopped on request. ``check_first`` runs the checks of
     ``pvvae train`` here, for one process.
+    With ``may_restart``, the process is replaced by a new one if the run needs another ``arch``.
     """
     parser = argparse.ArgumentParser(prog="stages", description=__doc__)
     parser.add_argument("config", type=find_config, help="a YAML file that names a stage")
@@ -64,6 +67,7 @@ def main(words: Sequence[str] | None = None, *, check_first: bool = False) -> in
         keep_freed_memory()
 
     from pvvae import distributed
+    from pvvae.run.own_code import running
     from pvvae.run.processes import STOP_FILE_VARIABLE, STOPPED, Stopped
     from pvvae.run.progress import log_line
     from pvvae.run.signals import StageStopRequest, deepspeed_launcher, deepspeed_program
@@ -79,10 +83,16 @@ def main(words: Sequence[str] | None = None, *, check_first: bool = False) -> in
             recover_devices(program.environ().get(VISIBLE), program.cmdline())
         elif (launcher := deepspeed_launcher()) is not None:
             recover_remote_devices(launcher.environ().get(VISIBLE))
-        with naming_outages():
+        path, overrides = arguments.config, with_deepspeed_option(arguments)
+        restart = _restart if may_restart else None
+        with (
+            naming_outages(),
+            running(path, read_overrides(overrides), starts=True, restart=restart) as note,
+        ):
+            _say_once(note)
             _run(
-                arguments.config,
-                with_deepspeed_option(arguments),
+                path,
+                overrides,
                 check_first=check_first,
                 listening=lambda: StageStopRequest(
                     program=program, is_silent=is_silent
@@ -118,6 +128,19 @@ def main(words: Sequence[str] | None = None, *, check_first: bool = False) -> in
         # After an error, a clean shutdown would deadlock with processes that wait for this one.
         distributed.leave(status)
     return status
+
+
+def _say_once(note: str) -> None:
+    if note and os.environ.get("RANK", "0") == "0":
+        print(note, flush=True)
+
+
+def _restart(note: str) -> NoReturn:
+    from pvvae.launch import python_module
+
+    _say_once(note)
+    module: Any = sys.modules["__main__"].__spec__
+    os.execv(sys.executable, [*python_module(module.name), *sys.argv[1:]])
 
 
 def _run(
@@ -175,7 +198,7 @@ def run_as_process(*, check_first: bool = False) -> NoReturn:
     # collections. So disable the collector during imports, and freeze those objects afterwards.
     gc.disable()
     with surviving_output():
-        status = main(check_first=check_first)
+        status = main(check_first=check_first, may_restart=True)
         # Even a single process has gloo threads, which can abort Python's shutdown: see leave.
         atexit._run_exitfuncs()
         leave(status)

@@ -12,6 +12,7 @@ from types import ModuleType
 from typing import Any
 
 import stages
+from arch.plugins import plugin_file, source_of
 from arch.registry import file_name, load_plugin
 from pvvae import config as codec
 from pvvae.config.codec import with_defaults
@@ -228,7 +229,7 @@ def _read_yaml(path: Path) -> dict[str, Any]:
     data, run = codec.read_yaml(path), path.parent
     if data["plugins"] and path.name == "config.yaml" and (run / PROVENANCE).is_file():
         found = [plugin_in_run(run, name) for name in read_config(run).get("plugins") or ()]
-        if found and all(file.is_file() for file in found):
+        if found and all(source_of(plugin_file(file)).is_file() for file in found):
             data["plugins"] = [str(file.resolve()) for file in found]
     return data
 

@@ -26,6 +26,7 @@ from pvvae.config.overrides import dotted, write_override
 from pvvae.config.sources import SHIPPED_CONFIGS
 from pvvae.errors import ConfigError
 from pvvae.launch import python_module
+from pvvae.run.own_code import running
 from pvvae.run.progress import log_line
 from pvvae.run.resume import is_done
 from stages import program
@@ -140,15 +141,17 @@ class StageCommand:
         is_alone = self.hostfile is None and is_single(self.processes)
         if "torch" not in sys.modules and is_alone and not self.is_tuned:
             return run_single(self.config, self.sets, self.overrides)
-        stage = program.resume(self.config, self.sets)
-        config = stage.config
-        processes = self.processes_for(config)
-        folder = Path(config.run)
-        if stage.already_finished():
-            return 0
-        if self.hostfile is None:
-            config.check(processes)
-        overrides = self.tuned(processes=processes).overrides
+        with running(self.config, self.sets) as note:
+            stage = program.resume(self.config, self.sets)
+            config = stage.config
+            processes = self.processes_for(config)
+            folder = Path(config.run)
+            if stage.already_finished():
+                print(note, end="\n" * bool(note))
+                return 0
+            if self.hostfile is None:
+                config.check(processes)
+            overrides = self.tuned(processes=processes).overrides
         status = run_to_end(
             folder, self.config, overrides, processes=processes, hostfile=self.hostfile
         )

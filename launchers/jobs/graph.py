@@ -15,12 +15,17 @@ from functools import cached_property
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Literal
 
+from arch.plugins import VARIABLE
 from launchers.jobs.command import Command, ConsoleCommand, StageCommand, typed
+from pvvae.arch_edits import RELEASED
 from pvvae.errors import ConfigError
+from pvvae.packages import ARCH_VARIABLE
+from pvvae.run.copies import Snapshot
 from pvvae.run.declarations import NamedInput, interface_of
 from pvvae.run.inputs import inputs_of
 from pvvae.run.interface import Interface
 from pvvae.run.origins import leave_changes
+from pvvae.run.own_code import keep_code
 from stages import program
 
 if TYPE_CHECKING:
@@ -139,10 +144,32 @@ class Graph(ABC):
         """A line about what the user must decide before it can start; empty if there is nothing."""
         return ""
 
+    @cached_property
+    def code(self) -> Snapshot:
+        """The user's code, from which all jobs run whatever is edited meanwhile."""
+        return Snapshot(job.plain for job in self.jobs)
+
+    @cached_property
+    def code_place(self) -> Path:
+        """The folder for the copy of that code."""
+        return self.code.place_in(self.folder)
+
+    @property
+    def code_variables(self) -> dict[str, str]:
+        """The environment variables that give a job the copy of that code."""
+        if not self.code.files:
+            return {ARCH_VARIABLE: RELEASED}
+        return dict.fromkeys((VARIABLE, ARCH_VARIABLE), str(self.code_place))
+
+    def keep_code(self) -> None:
+        """Store the copy that the jobs will use."""
+        keep_code(self.code, self.code_place)
+
     def get_ready(self) -> None:
         """Write what must be on disk before the first job starts."""
         from launchers.recipe.prepared import note_origin
 
+        self.keep_code()
         for job in self.jobs:
             if job.preparation and isinstance(job.command, ConsoleCommand):
                 note_origin(job.command.arguments, typed=job.command.words[2])

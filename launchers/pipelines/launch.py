@@ -18,6 +18,7 @@ from launchers.slurm.site import Site, read_site
 from launchers.slurm.site_check import check_driver, check_requests
 from launchers.slurm.site_fit import fitted
 from pvvae.errors import ConfigError
+from pvvae.files import default_cache
 
 Waiting = Callable[[], AbstractContextManager[None]]
 
@@ -80,6 +81,9 @@ def launch_on_slurm(
     is_script = arguments.dry_run and as_script
     jobs = examine(graph, arguments, file=sys.stderr if is_script else None, waiting=waiting)
     costs = {one.job.name: one.cost for one in jobs if one.gpus}
+    if is_script:  # a dry run writes nothing among the runs
+        vars(graph)["code_place"] = graph.code.place_in(default_cache())
+        graph.keep_code()
     batches = plan(graph, costs=costs, site=site)
     if is_script:
         print("\n".join(script(batches, graph)), flush=True)

@@ -18,7 +18,7 @@ import shlex
 import time
 import traceback
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
-from contextlib import contextmanager, suppress
+from contextlib import suppress
 from dataclasses import dataclass, field, fields, replace
 from functools import cache, cached_property, partial
 from pathlib import Path
@@ -49,6 +49,7 @@ from pvvae.config.overrides import dotted, write_override
 from pvvae.config.sources import ConfigFile, config_files
 from pvvae.errors import ConfigError, one_line
 from pvvae.files import write_json
+from pvvae.launch import exported
 from pvvae.run import signals
 from pvvae.run.declarations import PROVENANCE
 from pvvae.run.folder import is_begun, is_finished
@@ -384,6 +385,11 @@ class InOrder(Runner[int]):
         self._pipeline, self._give, self._began = pipeline, give, time.monotonic()
         self._must_recheck = False
 
+    def run(self) -> int:
+        """Run all jobs from the copy of the user's code that the pipeline has stored."""
+        with exported(self._pipeline.code_variables):
+            return super().run()
+
     def begin(self, number: int) -> int | None:
         """Skip what is finished. Runs whose inputs were made again are examined first."""
         job = self._pipeline.jobs[number]
@@ -402,7 +408,7 @@ class InOrder(Runner[int]):
         name = job.name.removeprefix(f"{self._pipeline.folder}/") if job.plain else job.label
         print(f"[{place}, {minutes:.1f} min] {one_line(name)}", flush=True)
         self._must_recheck |= not job.changes
-        with _exported({PLACE: place, LOG: str(self._log(number).absolute())}):
+        with exported({PLACE: place, LOG: str(self._log(number).absolute())}):
             log_line(typed(job.command))
             began = time.monotonic()
             try:
@@ -442,18 +448,6 @@ class InOrder(Runner[int]):
 
     def _log(self, number: int) -> Path:
         return self._pipeline.folder / LOGS / f"{number + 1:02d}_{self.jobs[number].file_name}.log"
-
-
-@contextmanager
-def _exported(variables: Mapping[str, str]) -> Iterator[None]:
-    before = {name: os.environ[name] for name in variables if name in os.environ}
-    os.environ.update(variables)
-    try:
-        yield
-    finally:
-        for name in variables:
-            del os.environ[name]
-        os.environ.update(before)
 
 
 # --- Reading a pipeline's file

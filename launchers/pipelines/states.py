@@ -13,17 +13,26 @@ from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
 
+from arch.plugins import COPY, using
 from launchers.jobs.command import StageCommand
 from launchers.jobs.graph import Job, input_writers, stage_job
 from launchers.outputs import discard_results
 from launchers.slurm.queue import check_free
 from pvvae.errors import ConfigError
 from pvvae.run.completeness import lost_file, lost_weights
+from pvvae.run.copies import read_copy
 from pvvae.run.data_seen import DIGITS, data_named, index_digest
 from pvvae.run.declarations import NamedInput
-from pvvae.run.fingerprints import fingerprint, recorded, replaced_versions
+from pvvae.run.fingerprints import recorded, replaced_versions
 from pvvae.run.folder import checkpoint_folders, is_begun, is_finished, newest_step, read_config
-from pvvae.run.inputs import OutOfDateError, changed_captions, changed_modules, in_words, inputs_of
+from pvvae.run.inputs import (
+    OutOfDateError,
+    changed_captions,
+    changed_modules,
+    fingerprint_of,
+    in_words,
+    inputs_of,
+)
 from pvvae.run.interface import Input
 from pvvae.run.outdated import matters, outdating
 from pvvae.run.replaced import RETRAINED, bring_back, set_aside
@@ -71,7 +80,7 @@ def _fits(run: Path, job: Job, before: Sequence[Job]) -> bool:
         if changed_captions(run, job.plain) or any(changed_modules(run)):
             return False
         return all(
-            fingerprint(one.name, encoder=one.holds == "encoder") == then[key]
+            fingerprint_of(one) == then[key]
             for key, one in inputs.items()
             if key in then and matters(one, trains=job.trains, finished=done)
         )
@@ -346,7 +355,8 @@ def _digests(job: Job) -> Iterator[str | None]:
     run, latents = Path(job.name), job.plain.get("latents")
     yield from map(index_digest, data_named(job.plain).values())
     try:
-        check_inputs(run, job.plain, done=False)
+        with using(read_copy(run / COPY)):  # it keeps its own code
+            check_inputs(run, job.plain, done=False)
     except OutOfDateError as error:
         yield error.digest
     yield from (change.now.digest for change in changed_captions(run, job.plain))

@@ -184,7 +184,9 @@ def _batch(
         words = [wrapped("launchers", job.command.words, script=copy)]
     common: Record = {
         "sbatch": sbatch(name, log, resources=asked),
-        "variables": job_variables(own) | _device_variables(job, own, processes, site),
+        "variables": job_variables(own)
+        | _device_variables(job, own, processes, site)
+        | graph.code_variables,
         "longest": _longest(graph.slurm, own, site),
         "words": words,
         **_fallbacks(graph.slurm, own),

@@ -17,6 +17,7 @@ from contextlib import contextmanager, suppress
 from itertools import groupby
 from pathlib import Path
 
+from arch.plugins import VARIABLE
 from launchers.closing import counted
 from launchers.slurm.client import PAUSE, listed, patiently, requeue, told
 from launchers.slurm.environment import PYTHON, REQUESTS, chosen_settings, wrapped
@@ -288,6 +289,7 @@ class _Submission:
                         f"it or `scancel {old['job']}`, then repeat the command"
                     )
                 is_running = found.state == "RUNNING" and "stage" in record
+                differs |= found.state != "RUNNING" and _has_other_code(old, record)
                 if is_running or (not differs and self._is_ready(record)):
                     print(f"{name}: queued already, job {old['job']}")
                     record["job"] = old["job"]
@@ -503,6 +505,12 @@ def _is_same_work(queued: Record, wanted: Record) -> bool:
         and _without_checkout(queued) == _without_checkout(wanted)
         and queued.get("settings") in (None, wanted.get("settings"))  # 0.5 did not record them
     )
+
+
+def _has_other_code(queued: Record, wanted: Record) -> bool:
+    """Whether the user's code was edited since a job was queued. A task's name covers its code."""
+    before, now = (one.get("variables", {}).get(VARIABLE) for one in (queued, wanted))
+    return "index" not in wanted and before != now
 
 
 def _without_checkout(record: Record) -> list[str]:

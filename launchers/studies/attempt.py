@@ -7,7 +7,7 @@ import subprocess
 import time
 from collections.abc import Mapping
 from contextlib import suppress
-from dataclasses import asdict, dataclass, replace
+from dataclasses import asdict, dataclass, field, replace
 from pathlib import Path
 from typing import Any
 
@@ -28,6 +28,7 @@ from pvvae.run.folder import is_finished, read_config
 from pvvae.run.processes import STOP_FILE_VARIABLE, STOPPED
 from pvvae.study.outcomes import is_complete, mark_complete
 from pvvae.study.runs.journal import Attempt, Journal
+from pvvae.study.runs.kept_rows import arch_variables
 from pvvae.study.runs.rate_choice import DIVERGED, choose, further_run
 from pvvae.study.spec.entries import referred
 from pvvae.study.spec.expansion import Task
@@ -173,12 +174,16 @@ class ArrayTask:
     """The sweep that chooses the learning rate of ``config`` when the task starts."""
     part_of: Sweep | None = None
     """The sweep that it belongs to, if that may need further runs."""
+    variables: Mapping[str, str] = field(default_factory=dict)
+    """Environment variables in which it differs from the rest of its array."""
 
     @property
     def line(self) -> str:
         """This task as a line of a file of tasks."""
         plain = asdict(self)
         # Queued jobs are recognised by their lines, so these keys are left out at their defaults.
+        if not self.variables:
+            del plain["variables"]
         if self.part_of is None:
             del plain["part_of"]
         if self.sweep and not self.sweep.extends:
@@ -293,6 +298,7 @@ def array_task(asked: StudyRequest, task: Task) -> ArrayTask:
         words=asked.command(task).words if command else (),
         retries=asked.study.retries,
         sweep=task.sweep,
+        variables=arch_variables(task.sets),
         part_of=asked.expansion.extending.get(task.address),
     )
 

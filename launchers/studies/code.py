@@ -11,9 +11,11 @@ from functools import cached_property
 from pathlib import Path
 
 from pvvae import formats
+from pvvae.arch_edits import RELEASED, chosen_edits, name_in_arch
 from pvvae.config.reading import read_object
+from pvvae.errors import ConfigError
 from pvvae.files import write_json
-from pvvae.run.code import ARCH, RELEASED, edits_among, name_in_arch, version_of
+from pvvae.run.code import arch_edits, version_of
 from pvvae.stored import begun
 from pvvae.study.design import stamped_files
 
@@ -26,6 +28,23 @@ class StudyCode:
 
     def __init__(self, folder: Path) -> None:
         self._path = folder / STARTING
+        self._seen: dict[Path, str | None] = {}
+
+    def note(self, file: Path) -> str | None:
+        """The version of a file that enters a hash."""
+        if chosen_edits() is not None and name_in_arch(file):  # it is not read from there
+            return version_of(file)
+        return self._seen.setdefault(file, version_of(file))
+
+    def check_unchanged(self) -> None:
+        """Refuse to go on if the hashes no longer describe the files.
+
+        Raises:
+            ConfigError: naming the first file that has been edited.
+        """
+        for file, version in self._seen.items():
+            if version_of(file) != version:
+                raise ConfigError(f"{file}: was edited during the planning; repeat the command")
 
     @cached_property
     def may_differ(self) -> bool:
@@ -36,7 +55,7 @@ class StudyCode:
         """The name and the version of each file that differs from its starting version."""
         found = []
         for file in files:
-            if (now := version_of(file)) is None:
+            if (now := self.note(file)) is None:
                 continue
             name, start = name_in_arch(file), RELEASED
             if self._starting is not None and name:
@@ -53,8 +72,7 @@ class StudyCode:
 
     @cached_property
     def _edits(self) -> dict[str, str]:
-        edits = edits_among(ARCH.rglob("*.py")).items()
-        return {str(name_in_arch(file)): version for file, version in edits}
+        return {str(name_in_arch(file)): version for file, version in arch_edits().items()}
 
     @cached_property
     def _starting(self) -> dict[str, str] | None:

@@ -13,6 +13,7 @@ from launchers.studies.attempt import array_task
 from launchers.studies.request import StudyRequest
 from pvvae.config.overrides import write_override
 from pvvae.errors import ConfigError
+from pvvae.run.copies import Snapshot
 from pvvae.run.declarations import interface_of
 from pvvae.study.runs.gathering import is_done
 from pvvae.study.spec.expansion import Task
@@ -71,6 +72,17 @@ class StudyGraph(Graph):
             return jobs
         report, after = self.asked.asking(self.asked.seeds, "--report"), tuple(numbers.values())
         return [*jobs, Job(name="report", command=report, after=after, state="repeats")]
+
+    @cached_property
+    def code(self) -> Snapshot:
+        """The code of all rows, since the last job reads the whole study."""
+        tasks = (*self.asked.whole.tasks.values(), *self.asked.expansion.others)
+        return Snapshot([{"plugins": self.asked.study.plugins}, *(task.plain for task in tasks)])
+
+    def keep_code(self) -> None:
+        """Store the copy that the jobs will use, which must be what their hashes were made from."""
+        super().keep_code()
+        self.asked.versions.check_unchanged()
 
     def get_ready(self) -> None:
         """Store the FLOP counts, which fix the steps, and the runs that ``status`` counts."""

@@ -19,6 +19,7 @@ from pvvae.run.processes import lock_folder
 from pvvae.run.signals import saving_at_signals
 from pvvae.study.runs.gathering import settle
 from pvvae.study.runs.journal import Attempt
+from pvvae.study.runs.kept_rows import arch_variables
 from pvvae.study.runs.rate_choice import DIVERGED, choose, further_run, stored_choice
 from pvvae.study.spec.expansion import Task, Trial
 from pvvae.study.spec.variations import RATE, Sweep
@@ -82,6 +83,7 @@ class _Runner(Runner[Ended]):
 
     def attempt(self, number: int, environment: dict[str, str]) -> Ended:
         task = self._tasks[number]
+        environment = environment | arch_variables(task.sets)
         return attempt(task, self._asked, processes=self.processes, environment=environment)
 
     def _choose_rate(self, task: Task) -> str:

@@ -56,6 +56,7 @@ from pvvae.stored.steps import Release, former_defaults
 from pvvae.study.design import stamped_files
 from pvvae.study.outcomes import Arm, arm_name, is_reference, read_outcomes
 from pvvae.study.runs.journal import Journal
+from pvvae.study.runs.kept_rows import CODE, KeptRows
 from pvvae.study.runs.network_facts import (
     uncounted_networks,
     unequal_compression,
@@ -67,6 +68,7 @@ from pvvae.study.spec.entries import CONFIG, referred
 from pvvae.study.spec.expansion import (
     RUNS,
     Expansion,
+    SetsOf,
     Task,
     Trial,
     expand,
@@ -150,6 +152,7 @@ class StudyRequest:
     from_start: Collection[str] = ()
     """The stages whose moving averages begin as the initial weights, as their first runs' did."""
     versions: StudyCode = field(compare=False, repr=False)
+    kept: KeptRows = field(compare=False, repr=False)
     stated: StatedSets | None = field(default=None, compare=False, repr=False)
     flops: Callable[[Arm, str], float] | None = field(default=None, compare=False, repr=False)
     """A function that counts the training FLOPs of a row's stage."""
@@ -173,7 +176,7 @@ class StudyRequest:
         """The places that a run's overrides come from."""
         changes = []
         if self.stated and task.address in self._arms and task.stage in self.stated.study.stages:
-            changes = self.stated.changes(self._arms[task.address], task.stage)
+            changes = self.stated.changes(self.kept.source_of(self._arms[task.address]), task.stage)
         named = {key: sets[key] for key in ("run", "seed") if key in sets}
         changes.append(Change("design", "the study's folder and seeds", named))
         return completed(changes, sets, "derived", "the study's budget, sweep or law")
@@ -239,12 +242,12 @@ class StudyRequest:
             _, skips = take_skip_unreadable(self.overrides)
             return skipping_unreadable(command) if skips else command
         seed = {} if task.seed is None else {"seed": task.seed}
-        sets = {key: value for key, value in task.sets.items() if key != CONFIG}
+        sets = {key: value for key, value in task.sets.items() if key not in (CONFIG, CODE)}
         if task.sweep is not None:
             choice = stored_choice(task.sweep)
             sets.pop(RATE, None)  # it must come after a whole section `optimizer`
             sets[RATE] = UNCHOSEN if choice is None else choice.rate
-        if self.study.plugins:
+        if self.study.plugins or CODE in task.sets:
             sets["plugins"] = list(task.plain["plugins"])
         if self.rules:
             former = self._resolver().former_blocks(entry, task.sets)
@@ -471,7 +474,9 @@ def _read(
         equal = equal_of(study)
         study = with_timing_stages(study) if equal == "time" else study
         resolver = Resolver(study)
-        own_sets = stated if recipe and not stated.study.laws else stated.of(study)
+        own_sets: SetsOf = stated if recipe and not stated.study.laws else stated.of(study)
+        kept = KeptRows(study)
+        study, own_sets = kept.added_to(study), kept.sets_of(own_sets, study)
         sets_of = CellSets(study, resolver, own_sets)
         if equal is not None and equal != "flops":
             sets_of = EqualCosts(study, resolver, own_sets, equal=equal)
@@ -526,6 +531,7 @@ def _read(
         flops=sets_of.flops,
         preparations=preparations,
         versions=resolver.versions,
+        kept=kept,
         from_start=[stage for stage, clean in averages.items() if False in clean],
         stated=stated,
         videos=_scaled_videos(study, recipe),

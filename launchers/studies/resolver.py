@@ -12,6 +12,7 @@ from contextlib import redirect_stdout
 from pathlib import Path
 from typing import Any
 
+from arch.plugins import plugin_file
 from launchers import cli
 from launchers.shipped_configs import config_named
 from launchers.studies.code import StudyCode
@@ -19,8 +20,10 @@ from pvvae import config as codec
 from pvvae import formats
 from pvvae.config.reading import read_object
 from pvvae.errors import ConfigError, quoted
-from pvvae.run.declarations import declared_inputs, interface_of
-from pvvae.run.fingerprints import fingerprint
+from pvvae.launch import exported
+from pvvae.run.copies import read_copy
+from pvvae.run.declarations import NETWORK_INPUTS, declared_inputs, interface_of
+from pvvae.run.fingerprints import plugin_fingerprint
 from pvvae.run.folder import is_run
 from pvvae.run.interface import NETWORKS
 from pvvae.run.scored import SCORE_ON
@@ -29,6 +32,7 @@ from pvvae.stored.hashes import as_in_budgets, without_added_defaults
 from pvvae.stored.runs import former_settings
 from pvvae.stored.steps import former_defaults
 from pvvae.study.outcomes import Arm, arm_name
+from pvvae.study.runs.kept_rows import CODE, arch_variables
 from pvvae.study.spec.entries import (
     BASELINE,
     CONFIG,
@@ -100,8 +104,6 @@ def as_in_study(data: Mapping[str, Any], path: Path) -> dict[str, Any]:
 
 def _read(plain: Mapping[str, Any]) -> dict[str, str]:
     """The trained networks that a config names, by their keys."""
-    from pvvae.run.run import NETWORK_INPUTS
-
     inputs = declared_inputs(plain).items()
     return {key: one.name for key, one in inputs if one.holds in NETWORK_INPUTS}
 
@@ -143,7 +145,8 @@ class Resolver:
             return []
         used = self._used_plugins(stage, sets)
         for name in set(used) - self._digests.keys():
-            self._digests[name] = found.digest if (found := fingerprint(name)) else ""
+            self.versions.note(plugin_file(name))
+            self._digests[name] = found.digest if (found := plugin_fingerprint(name)) else ""
         return sorted(self._digests[name] for name in used)
 
     def modules(self, stage: str, sets: Sets) -> list[str]:
@@ -155,10 +158,11 @@ class Resolver:
         if entry.command is not None:
             return []
         used = self._used_plugins(stage, sets)
-        if key not in self._modules and (used or self.versions.may_differ):
+        if key not in self._modules and (used or CODE in sets or self.versions.may_differ):
             config = program.decode(self._data(entry, sets), config_path(entry, sets))[1]
-            files = used_modules(config, set(config.plugins) - set(used))
-            self._modules[key] = self.versions.changes_among(files)
+            with exported(arch_variables(sets)):
+                files = used_modules(config, set(config.plugins) - set(used))
+                self._modules[key] = self.versions.changes_among(files)
         return self._modules.get(key, [])
 
     def _used_plugins(self, stage: str, sets: Sets) -> list[str]:
@@ -216,8 +220,10 @@ class Resolver:
         elif path.name == "config.yaml" and is_run(path.parent):  # that of a pipeline's run
             data = former_settings(path.parent) | data
         data |= {SCORE_ON: self._study.score_on} if self._study.score_on else {}
-        data = codec.apply_values(data, {key: v for key, v in sets.items() if key != CONFIG})
+        data = codec.apply_values(data, {k: v for k, v in sets.items() if k not in (CONFIG, CODE)})
         data["plugins"] = list(dict.fromkeys([*(data.get("plugins") or ()), *self._study.plugins]))
+        if CODE in sets and (copy := read_copy(Path(sets[CODE]))):
+            data["plugins"] = [str(copy.source_of(plugin_file(n)) or n) for n in data["plugins"]]
         return data
 
     def _check_command(self, entry: StageEntry, words: Sequence[str]) -> None:

@@ -9,6 +9,7 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
+from arch import registry
 from launchers.closing import counted
 from launchers.jobs.command import StageCommand, typed
 from launchers.status.runs import hours
@@ -75,7 +76,8 @@ def flops_of(task: Task, *, count_optimizer: bool = False) -> float:
     from pvvae.plan.compute import total_flops
     from stages import program
 
-    _, config = program.load(task.folder / "config.yaml", ())
+    with registry.borrowing():
+        config = program.stored_config(task.folder)
     return total_flops(config, freeze_encoder=output == "decoder", count_optimizer=count_optimizer)
 
 

@@ -1,7 +1,7 @@
 """``from_pretrained`` and ``save_pretrained`` as in diffusers, with one-line errors."""
 
 from collections.abc import Iterator, Mapping, Sequence
-from contextlib import contextmanager
+from contextlib import contextmanager, nullcontext
 from importlib.util import find_spec
 from pathlib import Path
 from tempfile import TemporaryDirectory
@@ -12,11 +12,13 @@ from diffusers import ModelMixin
 from safetensors import SafetensorError
 from torch import Tensor, nn
 
+from arch.plugins import HOME
 from pvvae import config as codec
 from pvvae.autoencoder import Autoencoder
 from pvvae.diffusers.config import KEYS
 from pvvae.errors import ConfigError, one_line, shown
 from pvvae.pretrained import weight_files
+from pvvae.pretrained.exported_code import exported_code, write_code
 from pvvae.pretrained.vae_folder import STAMP, hub_errors, is_other_format, read_published_config
 from pvvae.pretrained.weight_files import check_finite, fill, placing, untied
 
@@ -104,7 +106,8 @@ class PublishedModel(Autoencoder, ModelMixin):  # type: ignore[misc]
             options = {"subfolder": subfolder, "revision": revision, "variant": variant}
             codec.load_plugins({"plugins": [str(plugin) for plugin in plugins]})
             found, known = cls._locate(given, **options, **hub_arguments(arguments))
-            vae, info = cls._read(found, variant, known | arguments)
+            with exported_code(found) if isinstance(found, Path) else nullcontext():
+                vae, info = cls._read(found, variant, known | arguments)
         vae.register_to_config(_name_or_path=str(given), **STAMP)
         vae = vae if device is None else vae.to(device)
         return (vae, info) if output_loading_info else vae
@@ -133,7 +136,8 @@ class PublishedModel(Autoencoder, ModelMixin):  # type: ignore[misc]
                 return nn.Module.to(found, dtype), info
             with TemporaryDirectory() as folder:
                 found.save_pretrained(folder)
-                return cls._read(Path(folder), None, arguments | {"dtype": dtype})
+                with exported_code(Path(folder)):
+                    return cls._read(Path(folder), None, arguments | {"dtype": dtype})
         stored = read_published_config(found, others=True)
         if stored.trained_sizes:  # a bundled model has them outside its config.json
             arguments = {"trained_sizes": codec.encode(stored.trained_sizes)} | arguments
@@ -199,6 +203,8 @@ class PublishedModel(Autoencoder, ModelMixin):  # type: ignore[misc]
         sizes = {"variant": variant, "max_shard_size": max_shard_size}
         with placing(folder, variant=variant) as partial:
             self._write_code(folder)
+            if not HOME:
+                write_code(folder, self._config.backbone)
             write(str(partial), **sizes)
         if push_to_hub:
             hub.setdefault("repo_id", folder.resolve().name)
@@ -207,7 +213,7 @@ class PublishedModel(Autoencoder, ModelMixin):  # type: ignore[misc]
                 write(copy, push_to_hub=True, **sizes, **hub)
 
     def _write_code(self, folder: Path) -> None:
-        """Write the source that a saved model needs. Only a standalone export has any."""
+        """Write the source of pvvae that a saved model needs, as only a standalone export does."""
 
 
 def accepted(arguments: Mapping[str, Any]) -> dict[str, Any]:

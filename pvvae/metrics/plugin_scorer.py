@@ -15,13 +15,14 @@ from torch import Tensor
 
 from pvvae import config as codec
 from pvvae import distributed
+from pvvae.arch_edits import name_in_arch
 from pvvae.errors import ConfigError, shown
 from pvvae.files import write_json
 from pvvae.metrics.intervals import jackknife_interval, mean_interval
 from pvvae.metrics.plugins.interface import MetricConfig, Metrics, ScoredClip, check_metrics
 from pvvae.metrics.results import Results, Value
 from pvvae.metrics.score_catalog import ENDS, LABELS, PLUGIN_PREFIX, SCORES, VALIDATION_FILE
-from pvvae.run.code import edits_among, imported_files, name_in_arch
+from pvvae.run.code import edits_among, imported_files
 from pvvae.run.fingerprints import digest_of
 from pvvae.run.progress import say
 
@@ -206,11 +207,15 @@ class PluginScorer:
         except ConfigError as error:
             raise ConfigError(f"{self._where}.{key}: {error}") from error
         except Exception as error:
-            file = inspect.getfile(type(self._metrics[key]))
-            calls = traceback.extract_tb(error.__traceback__)
-            line = next((f":{one.lineno}" for one in reversed(calls) if one.filename == file), "")
+            kind = type(self._metrics[key])
+            calls = [
+                f"{frame.f_code.co_filename}:{line}"
+                for frame, line in traceback.walk_tb(error.__traceback__)
+                if frame.f_globals.get("__name__") == kind.__module__
+            ]
+            place = calls[-1] if calls else inspect.getfile(kind)
             text = shown(f"{type(error).__name__}: {error}", 500)
-            raise ConfigError(f"{self._where}.{key}: {text} ({file}{line})") from error
+            raise ConfigError(f"{self._where}.{key}: {text} ({place})") from error
 
 
 @cache

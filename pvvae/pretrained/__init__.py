@@ -8,6 +8,7 @@ prefixes with ``located``.
 
 - The formats are in ``vae_folder.py`` (an exported VAE), ``generator_files.py`` (an exported
   generator), ``checkpoint_weights.py``, ``weight_files.py`` and ``box_writing.py``.
+  ``exported_code.py`` keeps the user's own networks with their weights.
 - Latent statistics and training sizes are kept with the weights by ``stored_facts.py``,
   ``inherited.py``, ``exported_statistics.py`` and, for a denoiser, ``learned_latents.py``.
 - ``text_encoder.py`` loads the caption encoder, ``hub_cache.py`` downloads it, ``baseline.py`` fits

@@ -23,12 +23,13 @@ from pvvae.pretrained.generator_files import (
     pipeline_weights,
 )
 from pvvae.pretrained.learned_latents import latent_record
-from pvvae.pretrained.runs import checkpoint_of, load_run_plugins, require_same
+from pvvae.pretrained.runs import checkpoint_of, require_same
 from pvvae.pretrained.text_encoder import TextConfig
 from pvvae.pretrained.vae_folder import is_published
 from pvvae.pretrained.weight_files import fill, open_tensors
 from pvvae.run.fingerprints import path_in_run
 from pvvae.run.folder import is_run, read_config, run_of
+from pvvae.run.own_code import check_arch, code_of
 from pvvae.run.progress import say
 
 
@@ -49,6 +50,7 @@ def load_denoiser(run: Path, *, step: int | None = None, average: bool = True) -
     Raises:
         ConfigError: if it holds no denoiser.
     """
+    check_arch(run)
     denoiser = denoiser_config(run).build()
     weights = _weights(run, step=step, average=average)
     fill(denoiser, weights, where=str(run))
@@ -68,11 +70,11 @@ def denoiser_config(run: Path) -> DenoiserConfig:
         raise ConfigError(
             f"{run}: a run of stage {plain.get('stage')} holds no denoiser; name one of latte"
         )
-    load_run_plugins(run, plain)
-    try:
-        return codec.decode(DenoiserConfig, plain["denoiser"], "denoiser").portable()
-    except ConfigError as error:
-        raise ConfigError(f"{run}: another version made it; {error}") from None
+    with code_of(run, plain):
+        try:
+            return codec.decode(DenoiserConfig, plain["denoiser"], "denoiser").portable()
+        except ConfigError as error:
+            raise ConfigError(f"{run}: another version made it; {error}") from None
 
 
 def generator_facts(source: Path) -> GeneratorFacts:

@@ -30,6 +30,7 @@ from pvvae.errors import ConfigError, prefixed
 from pvvae.files import raise_if_unwritable, write_atomic, write_json
 from pvvae.model import PredictiveVAE
 from pvvae.pretrained import weight_files
+from pvvae.pretrained.exported_code import exported_code, write_code
 from pvvae.pretrained.stored_facts import CLASS, header
 from pvvae.pretrained.text_encoder import ENCODER, TOKENIZER, TextConfig, TextEncoder
 from pvvae.pretrained.vae_folder import STAMP, WEIGHTS, AutoencoderConfig, hub_errors, write_folder
@@ -237,6 +238,7 @@ def write_pipeline(
     write_folder(folder / VAE, vae, vae_config)
     part = folder / DENOISER
     write_atomic(part / WEIGHTS, lambda path: save_file(tensors, path, {"format": "pt"}))
+    write_code(part, facts.denoiser)
     write_json(part / CONFIG, {"_class_name": DENOISER_CLASS, **codec.encode(facts)} | STAMP)
     weight_files.remove_others(part, {WEIGHTS}, variant=None)
     classes = {DENOISER: [LIBRARY, DENOISER_CLASS], VAE: [LIBRARY, CLASS]}
@@ -258,7 +260,7 @@ def pipeline_facts(folder: Path) -> GeneratorFacts:
     path = folder / DENOISER / CONFIG
     data = read_object(path)
     formats.check({key.removeprefix("_"): value for key, value in data.items()}, path)
-    with prefixed(str(path)):
+    with exported_code(path.parent), prefixed(str(path)):
         return codec.decode(GeneratorFacts, {k: v for k, v in data.items() if k[:1] != "_"})
 
 

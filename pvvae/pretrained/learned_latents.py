@@ -18,11 +18,11 @@ from pvvae.data.latents.shards import LatentDataset
 from pvvae.errors import ConfigError
 from pvvae.files import write_json
 from pvvae.pretrained.generator_files import LearnedLatents, latents_of
-from pvvae.pretrained.runs import load_run_plugins
 from pvvae.run.data_seen import DIGITS, LATENTS, data_seen, index_digest
 from pvvae.run.fingerprints import found_at, path_in_run, places_of
 from pvvae.run.folder import checkpoint_folders, is_run, read_config
 from pvvae.run.inputs import GENERATOR
+from pvvae.run.own_code import code_of
 from pvvae.run.resume import is_accepted
 from pvvae.run.trust import check_stored_vae
 from pvvae.stored.steps import with_deviations
@@ -89,9 +89,9 @@ def latent_record(run: Path) -> LatentRecord:
         raise ConfigError(
             f"{run} is a run of stage {plain.get('stage')}; sampling needs one of stage latte"
         )
-    load_run_plugins(run, plain)
-    if not path.is_file():
-        return _looked_up(run, _scale(run, plain[LATENTS]))
+    with code_of(run, plain):  # its recommended solver is known from then on
+        if not path.is_file():
+            return _looked_up(run, _scale(run, plain[LATENTS]))
     record = formats.check(read_object(path), path)
     with expected_form(path):
         record["latents"] = with_deviations(

@@ -21,8 +21,8 @@ from pvvae.run import checkpoints
 from pvvae.run.checkpoints import Checkpoint
 from pvvae.run.completeness import FINISHED, lost_file, lost_weights
 from pvvae.run.folder import read_config, run_of, step_of_folder
+from pvvae.run.own_code import check_arch, code_of
 from pvvae.run.progress import say
-from pvvae.run.trust import stored_plugins
 
 
 def checkpoint_of(run: Path, step: int | None = None) -> Checkpoint:
@@ -68,6 +68,7 @@ def load_vae(run: Path, *, step: int | None = None) -> PredictiveVAE:
             raise ConfigError(f"{run}: has only one set of weights; name its run to choose a step")
         return read_folder(run)[0].float().requires_grad_(False)
     backbone, pad = vae_config(run)
+    check_arch(run)
     with said_of(str(run)):
         vae = PredictiveVAE(backbone.build(), pad=pad)
     load_vae_weights(vae, backbone, run=run, step=step)
@@ -120,20 +121,13 @@ def trained_sizes(run: Path) -> Sizes:
 
 def _backbone(run: Path, plain: dict[str, Any]) -> BackboneConfig:
     """The network of a run's config."""
-    load_run_plugins(run, plain)
-    try:
-        return codec.decode(BackboneConfig, plain["backbone"], "backbone").portable()
-    except ConfigError as error:
-        raise ConfigError(f"{run}: another version made it, or it is damaged; {error}") from None
-
-
-def load_run_plugins(run: Path, plain: dict[str, Any]) -> None:
-    """Import the files that register the networks of a run's config.
-
-    Raises:
-        ConfigError: if they are not named as files, are not trusted, or cannot be imported.
-    """
-    codec.load_plugins({"plugins": list(map(str, stored_plugins(run_of(run), plain)))})
+    with code_of(run, plain):
+        try:
+            return codec.decode(BackboneConfig, plain["backbone"], "backbone").portable()
+        except ConfigError as error:
+            raise ConfigError(
+                f"{run}: another version made it, or it is damaged; {error}"
+            ) from None
 
 
 def load_vae_weights(

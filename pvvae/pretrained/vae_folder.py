@@ -25,6 +25,7 @@ from pvvae.errors import ConfigError, quoted, said_of
 from pvvae.files import write_atomic, write_json
 from pvvae.model import Pad, PredictiveVAE
 from pvvae.pretrained import weight_files
+from pvvae.pretrained.exported_code import exported_code, write_code
 from pvvae.pretrained.stored_facts import (
     CLASS,
     ENDINGS,
@@ -170,6 +171,7 @@ def write_folder(folder: Path, vae: PredictiveVAE, config: AutoencoderConfig) ->
         save_file(tensors, partial, metadata={"format": "pt"})
 
     write_atomic(folder / WEIGHTS, save)
+    write_code(folder, config.backbone)
     write_json(folder / CONFIG, {"_class_name": CLASS, **codec.encode(config)} | STAMP)
     weight_files.remove_others(folder, {WEIGHTS}, variant=None)
 
@@ -245,7 +247,7 @@ def read_folder(
 
     Args:
         folder: the folder with ``config.json`` and the weights.
-        plugins: files that register backbones; a file in ``folder`` is never run unasked.
+        plugins: files that register backbones; code in ``folder`` runs only with consent.
         variant: the variant of the weights, such as "fp16".
 
     Raises:
@@ -281,7 +283,8 @@ def read_published_config(
     path = folder / CONFIG
     data = _parse(path)
     known = AutoencoderConfig.__dataclass_fields__
-    config = _decode({k: v for k, v in data.items() if k in known} if others else data, path)
+    with exported_code(folder):
+        config = _decode({k: v for k, v in data.items() if k in known} if others else data, path)
     return replace(config, trained_sizes=config.trained_sizes or bundled_sizes(folder))
 
 

@@ -10,7 +10,8 @@ steps. ``completeness.py`` notices lost files, ``replaced.py`` moves replaced ru
 A stage declares its inputs with ``interface.py``, and ``declarations.py`` looks them up.
 ``fingerprints.py`` and ``data_seen.py`` hash them, ``inputs.py`` finds those that changed, and
 ``outdated.py`` decides whether that outdates the run. ``code.py`` finds the source files among
-them, and ``trust.py`` decides whether code that a stored run names may be executed.
+them, ``copies.py`` copies those, and ``own_code.py`` lets a run execute its copy. ``trust.py``
+decides whether code that came with a run may be executed.
 
 ``progress.py`` prints messages and bars, and ``tracking.py`` logs to wandb and trackio.
 ``processes.py`` has locks and stop requests, ``signals.py`` makes such a request at a signal, and

@@ -43,6 +43,8 @@ INTERFACE = "interface"
 INDEXED = ("shards", "latents")
 """The kinds of input that have an index file. A run recognises them by that file's digest, so it
 can resume after they have been moved."""
+NETWORK_INPUTS = ("weights", "encoder", "generator")
+"""The kinds of input that are trained networks."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -82,6 +84,12 @@ def declared_inputs(plain: Mapping[str, Any], run: Path | None = None) -> dict[s
             found[key] = NamedInput(**vars(one), name=text)
     last = sorted((key for key in found if found[key].holds in INDEXED), key=lambda key: "[" in key)
     return {key: found[key] for key in (*(key for key in found if key not in last), *last)}
+
+
+def registered_texts(plain: Mapping[str, Any]) -> tuple[str, ...]:
+    """The strings that a config gives to its networks and losses, which a plugin may interpret."""
+    found = _strings(plain, "")
+    return tuple(text for key, text, is_own in found if is_own and not key.endswith(".name"))
 
 
 def _declared(plain: Mapping[str, Any], run: Path | None) -> Interface | None:

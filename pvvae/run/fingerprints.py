@@ -17,6 +17,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
+from arch.plugins import plugin_file, source_of
 from pvvae import formats
 from pvvae.addresses import is_remote
 from pvvae.config.reading import expected_form, file_digest, parse_yaml, read_object, read_text
@@ -83,7 +84,13 @@ def plugin_in_run(run: Path, name: str) -> Path:
         return found
     places = read_provenance(run).get(PLUGIN_PLACES)
     place = places.get(name) if isinstance(places, dict) else None
-    return Path(place if isinstance(place, str) and os.path.isfile(place) else name)
+    is_there = isinstance(place, str) and source_of(plugin_file(place)).is_file()
+    return Path(str(place) if is_there else name)
+
+
+def plugin_fingerprint(name: str) -> Fingerprint | None:
+    """The fingerprint of a plugin's own file, or of its copy that is in use."""
+    return fingerprint(str(source_of(plugin_file(name))))
 
 
 def places_of(name: str, *, run: Path) -> tuple[str, ...]:

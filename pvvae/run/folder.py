@@ -33,7 +33,7 @@ INHERITED = "inherited.json"
 BEGUN = (
     *("config.yaml", "provenance.json", "data.json", "data_seen.json", "progress.json"),
     *("wandb", "wandb_id", "stalls", "profile", "baseline", INHERITED, GENERATOR, INPUTS),
-    *("tracked.json", "deepspeed", "origins.yaml"),
+    *("tracked.json", "deepspeed", "origins.yaml", "code_copy"),
 )
 """The files and folders that a run may write before its first result."""
 QUARANTINE = "quarantine.jsonl"

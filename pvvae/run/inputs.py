@@ -15,10 +15,11 @@ from typing import Any
 
 from pvvae import formats
 from pvvae.addresses import is_remote
+from pvvae.arch_edits import ARCH, name_in_arch
 from pvvae.config.reading import expected_form, read_object
 from pvvae.errors import ConfigError
 from pvvae.files import write_json
-from pvvae.run.code import ARCH, name_in_arch, version_of
+from pvvae.run.code import version_of
 from pvvae.run.completeness import lost_file
 from pvvae.run.data_seen import INDEXES, LATENTS, data_seen, index_digest
 from pvvae.run.declarations import NamedInput, declared_inputs
@@ -29,7 +30,7 @@ from pvvae.run.fingerprints import (
     found_at,
     path_in_run,
     peek_config,
-    places_of,
+    plugin_fingerprint,
     plugin_in_run,
     recorded,
 )
@@ -117,7 +118,7 @@ def keep_inputs(
     for key, one in inputs_of(plain).items():
         if one.name in unused or (key in known and (only_new or one.use == "start")):
             continue
-        if not is_remote(one.name) and (now := _fingerprint(one)) is not None:
+        if not is_remote(one.name) and (now := fingerprint_of(one)) is not None:
             known[key] = now
     if not only_new and (captions := _captions(plain)):
         known[CAPTIONS] = captions[1]
@@ -135,7 +136,11 @@ def recorded_modules(folder: Path) -> list[dict[str, Any]]:
 
 
 def _module_record(file: Path, run: Path) -> dict[str, Any]:
-    places = [name] if (name := name_in_arch(file)) else list(places_of(str(file), run=run))
+    places = (
+        [name]
+        if (name := name_in_arch(file))
+        else [os.path.relpath(file, run.resolve()), str(file)]
+    )
     return {"version": version_of(file), "places": places}
 
 
@@ -154,7 +159,7 @@ def changed_modules(folder: Path) -> Iterator[Change]:
 def has_moved(key: str, folder: Path, plain: Mapping[str, Any]) -> bool:
     """Whether ``key`` names an input with the content that the run recorded, at any path."""
     one, then = inputs_of(plain).get(key), recorded(folder).get(key)
-    now = None if one is None or then is None else _fingerprint(one, then=then)
+    now = None if one is None or then is None else fingerprint_of(one, then=then)
     return now is not None and then is not None and now.digest == then.digest
 
 
@@ -171,7 +176,7 @@ def changed_inputs(folder: Path, plain: Mapping[str, Any] | None = None) -> list
         if is_remote(one.name):  # only a run that continues asks a server (``other_data``)
             continue
         if then is not None:
-            now = _fingerprint(one, then=then)
+            now = fingerprint_of(one, then=then)
         elif key in indexed and (digest := index_digest(one.name)):
             then, now = Fingerprint(indexed[key]), Fingerprint(digest)
         if then is not None and now is not None and now.digest != then.digest:
@@ -223,8 +228,10 @@ def in_words(changes: list[Change]) -> str:
     return ", and ".join(dict.fromkeys(map(str, changes)))
 
 
-def _fingerprint(one: NamedInput, *, then: Fingerprint | None = None) -> Fingerprint | None:
+def fingerprint_of(one: NamedInput, *, then: Fingerprint | None = None) -> Fingerprint | None:
     """The input's current fingerprint, or ``then`` if that matches by a former sampling."""
+    if one.holds == "code":
+        return plugin_fingerprint(one.name)
     name, encoder = one.name, one.holds == "encoder"
     now = fingerprint(name, encoder=encoder)
     if None not in (then, now) and now != then:

@@ -2,18 +2,17 @@
 
 Every run has config.yaml, metrics.jsonl, provenance.json, inputs.json and, in the end,
 finished.json. Some also have checkpoints/, samples/, data.json, progress.json, quarantine.jsonl,
-measured/, stalls/ or profile/.
+measured/, code_copy/, stalls/ or profile/.
 """
 
 import dataclasses
-import inspect
 import json
 import os
 import platform
 import subprocess
 import sys
 import time
-from collections.abc import Collection, Iterator, Mapping
+from collections.abc import Collection, Mapping
 from contextlib import suppress
 from dataclasses import asdict, dataclass
 from importlib.metadata import version
@@ -24,23 +23,28 @@ from typing import IO, Any, Literal
 import yaml
 
 from arch import registry
+from arch.plugins import COPY, copy_of
 from arch.ranges import Seed
 from arch.registry import file_name
 from pvvae import config as codec
 from pvvae import distributed, formats
+from pvvae.arch_edits import name_in_arch
 from pvvae.config.layers import ORIGINS, with_origins
 from pvvae.errors import without_passwords
 from pvvae.files import append_text, is_file, write_json, write_text
-from pvvae.run.code import imported_files, name_in_arch
+from pvvae.run.code import Imports, classes_of, imported_files
 from pvvae.run.completeness import FINISHED, lost_file, record_results
+from pvvae.run.copies import Snapshot
 from pvvae.run.data_seen import DATA_SEEN, data_named, data_seen, index_digest
 from pvvae.run.declarations import (
     INTERFACE,
+    NETWORK_INPUTS,
     NEW_DATA_STEP,
     PROVENANCE,
     declared_inputs,
     interface_of,
     read_provenance,
+    registered_texts,
 )
 from pvvae.run.fingerprints import INPUTS, PLUGIN_PLACES
 from pvvae.run.folder import (
@@ -55,6 +59,7 @@ from pvvae.run.folder import (
 from pvvae.run.inputs import GENERATOR, keep_inputs, notes_on_inputs
 from pvvae.run.interface import DECLARED
 from pvvae.run.origins import forget_changes
+from pvvae.run.own_code import keep_code
 from pvvae.run.processes import lock_folder, unlock_folder
 from pvvae.run.progress import say
 from pvvae.run.readers import STARTED_AT, note_reader
@@ -76,8 +81,6 @@ from pvvae.stored.steps import CLEAN_AVERAGE, STOPS_COLLAPSE
 
 # --- The code that a run uses
 
-NETWORK_INPUTS = ("weights", "encoder", "generator")
-
 
 def unused_plugins(config: Any, plain: Mapping[str, Any]) -> set[str]:
     """The plugins that only define networks, losses or stages which ``config`` does not choose.
@@ -89,42 +92,48 @@ def unused_plugins(config: Any, plain: Mapping[str, Any]) -> set[str]:
     rebuilds = reads_network and not interface_of(plain).trains
     if interface_of(plain).output == "denoiser" and plain.get("sampler"):
         config = dataclasses.replace(config, sampler=None)  # training only recommends that one
-    used, unused = set(map(registry.module_file, _modules_of(config))), set()
+    used, unused = {one.__module__ for one in classes_of(config)}, set()
     for name in config.plugins:
         with suppress(FileNotFoundError):
-            module = registry.load_plugin(Path(name))
-            choices = _choices(module)
+            choices = _choices(registry.load_plugin(Path(name)), name)
             may_need = rebuilds and not all(hasattr(one, "only_measures") for one in choices)
-            if registry.module_file(module.__name__) not in used and choices and not may_need:
+            if choices and used.isdisjoint(one.__module__ for one in choices) and not may_need:
                 unused.add(name)
     return unused
 
 
 def used_modules(config: Any, unused: Collection[str]) -> set[Path]:
     """The source files that ``config`` uses beside its plugins, but for those of ``unused``."""
-    plugins = {Path(name).resolve() for name in config.plugins if name not in unused}
-    imported = imported_files(map(Path, config.plugins))  # any of them may import a chosen class
-    classes = filter(None, map(registry.module_file, set(_modules_of(config))))
+    texts = registered_texts(codec.encode(config))
+    found = {name: Imports(name, texts) for name in config.plugins}
+    plugins = {one.plugin for name, one in found.items() if name not in unused}
+    imported = {file for one in found.values() for file in one.files}  # any may import a class
+    classes = {file for one in set(classes_of(config)) for file in _files_of(one)}
     chosen = {file for file in classes if file in imported or name_in_arch(file)}
-    chosen -= {Path(name).resolve() for name in unused}
-    return imported_files(plugins | chosen) - plugins
+    chosen -= {found[name].plugin for name in unused}
+    files = {file for name, one in found.items() if name not in unused for file in one.files}
+    return (files | imported_files(chosen - files, texts)) - plugins
 
 
-def _modules_of(value: Any) -> Iterator[str]:
-    """The modules that define the classes of a config and of all its sections."""
-    if dataclasses.is_dataclass(value):
-        yield from (base.__module__ for base in inspect.getmro(type(value)))
-        value = [getattr(value, field.name) for field in dataclasses.fields(value)]
-    if isinstance(value, Mapping | list | tuple):
-        for part in value.values() if isinstance(value, Mapping) else value:
-            yield from _modules_of(part)
+def _files_of(kind: type) -> set[Path]:
+    """The file that defines a class, and its original if it is a copy."""
+    if (file := registry.module_file(kind.__module__)) is None:
+        return set()
+    return {file, copy.original_of(file)} if (copy := copy_of(kind)) else {file}
 
 
-def _choices(module: ModuleType) -> list[type]:
-    """The stages and registered configs that a plugin defines. With none, it may affect any run."""
+def _choices(module: ModuleType, name: str) -> list[type]:
+    """The stages and registered configs that a plugin defines, or else those that its modules do.
+
+    With none, it may affect any run.
+    """
     classes = (one for one in vars(module).values() if isinstance(one, type))
     own = (one for one in classes if one.__module__ == module.__name__)
-    return [one for one in own if one.__name__ == "Config" or "name" in vars(one)]
+    if found := [one for one in own if one.__name__ == "Config" or "name" in vars(one)]:
+        return found
+    imported = Imports(name)
+    files = {file for file in imported.files - {imported.plugin} if not name_in_arch(file)}
+    return [one for one in registry.added().values() if files & _files_of(one)]
 
 
 # --- The run
@@ -261,6 +270,7 @@ class Run:
             self._record_data()
             for line in notes_on_inputs(self.folder, self._plain):
                 say(line)
+            keep_code(Snapshot([self._plain]), self.folder / COPY)
             modules = used_modules(config, self._unused)
             keep_inputs(self.folder, self._plain, unused=self._unused, modules=modules)
             note_reader(self.folder)

@@ -7,13 +7,13 @@ from typing import Any
 from pvvae import config as codec
 from pvvae.errors import ConfigError
 from pvvae.pretrained.box import HUB, PREFIX, read_manifest, shipped_folders, vae_path
-from pvvae.pretrained.runs import load_run_plugins
 from pvvae.pretrained.scored_runs import folder_named
 from pvvae.pretrained.stored_facts import MANIFEST, PredictionFacts
 from pvvae.pretrained.vae_folder import is_published, read_published_config
 from pvvae.run.data_seen import value_at
 from pvvae.run.declarations import interface_of
 from pvvae.run.folder import is_run, read_config, run_of
+from pvvae.run.own_code import code_of
 
 
 def prediction_facts(source: Path, *, seen: tuple[Path, ...] = ()) -> PredictionFacts:
@@ -62,8 +62,8 @@ def _trains_prediction(run: Path, plain: dict[str, Any]) -> bool:
         return bool(value_at(plain, "objective.max_drop_ratio"))
     from pvvae.vae.plugins import MaskingConfig  # few runs need the objective's plugins
 
-    load_run_plugins(run, plain)
-    return codec.decode(MaskingConfig, masking, f"{run}: objective.masking").predicts_future
+    with code_of(run, plain):
+        return codec.decode(MaskingConfig, masking, f"{run}: objective.masking").predicts_future
 
 
 def _earlier_predictor(run: Path, plain: dict[str, Any], seen: tuple[Path, ...]) -> str | None:

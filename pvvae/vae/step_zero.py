@@ -12,10 +12,10 @@ from pvvae.data.clips import TrainingClips
 from pvvae.data.usage import crops_planes
 from pvvae.model import PredictiveVAE
 from pvvae.pretrained.baseline import FIT_CLIPS, fit_crops, read_baseline, write_baseline
-from pvvae.pretrained.runs import load_run_plugins
 from pvvae.run import checkpoints
 from pvvae.run.declarations import interface_of
 from pvvae.run.folder import is_run, read_config
+from pvvae.run.own_code import code_of
 from pvvae.run.progress import say
 from pvvae.vae.config import VAETrainingConfig, build_vae
 from pvvae.vae.teacher import load_teacher
@@ -108,6 +108,6 @@ def untrained_vae(run: Path) -> PredictiveVAE:
 
 def _stored(run: Path) -> tuple[str, VAETrainingConfig]:
     plain = read_config(run)
-    load_run_plugins(run, plain)
-    output = interface_of({"stage": plain.pop("stage")}, run).output
-    return output, codec.decode(VAETrainingConfig, plain, f"{run}/config.yaml")
+    with code_of(run, plain):
+        output = interface_of({"stage": plain.pop("stage")}, run).output
+        return output, codec.decode(VAETrainingConfig, plain, f"{run}/config.yaml")

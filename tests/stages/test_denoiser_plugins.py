@@ -32,7 +32,9 @@ def forget_plugins(project, monkeypatch):
 
     def forget():
         monkeypatch.setattr(registry, "_members", {k: dict(v) for k, v in before.items()})
-        for name in [name for name in sys.modules if re.match("plugin_(change|renoise)_", name)]:
+        for name in [
+            name for name in sys.modules if re.match(r"plugin_.*\.(change|renoise)$", name)
+        ]:
             del sys.modules[name]
 
     forget()

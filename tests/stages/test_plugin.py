@@ -76,7 +76,7 @@ def forget(tmp_path, monkeypatch):
 
     def forget():
         members[BackboneConfig].pop("per_frame", None)
-        for name in [name for name in sys.modules if name == "p" or name.startswith("plugin_p_")]:
+        for name in [name for name in sys.modules if name.rpartition(".")[2] == "p"]:
             del sys.modules[name]
 
     yield forget
@@ -111,7 +111,7 @@ def test_a_plugin_may_be_imported_before_or_after_it_is_loaded(forget):
         BackboneConfig, "per_frame"
     )
     shutil.copy("p.py", "other.py")
-    with pytest.raises(ValueError, match="'per_frame' is already in p"):
+    with pytest.raises(ValueError, match=r"'per_frame' is already in .*/p\.py"):
         registry.load_plugin(Path("other.py"))
 
 

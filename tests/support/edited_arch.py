@@ -11,4 +11,4 @@ def edit_in_arch(monkeypatch, name, *, digest="edited", is_upgrade=False):
         code, "file_digest", lambda one: digest if one == file else file_digest(one)
     )
     if is_upgrade:
-        monkeypatch.setitem(code._checksums(), f"arch/{name}", digest)
+        monkeypatch.setitem(code.checksums(), f"arch/{name}", digest)

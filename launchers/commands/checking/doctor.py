@@ -257,10 +257,13 @@ def _wanted(arguments: argparse.Namespace) -> Wanted:
     from launchers.doctor.config_requirements import wanted_by, with_plan
     from launchers.doctor.devices import processes_here
     from launchers.planned_items import clip_encoder
+    from pvvae.config import read_overrides
     from pvvae.plan import FRACTION
+    from pvvae.run.own_code import running
     from stages import decoder_finetune, program
 
-    _, config = program.load(arguments.config, arguments.overrides)
+    with running(arguments.config, read_overrides(arguments.overrides)):
+        _, config = program.load(arguments.config, arguments.overrides)
     number = processes or processes_here(Wanted())
     wanted = wanted_by(config, processes=number, nodes=arguments.nodes)
     freeze = isinstance(config, decoder_finetune.Config)

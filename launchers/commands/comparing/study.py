@@ -18,6 +18,7 @@ from pvvae.errors import ConfigError
 
 if TYPE_CHECKING:
     from launchers.arguments import Commands
+    from launchers.studies.jobs import StudyGraph
     from launchers.studies.request import StudyRequest
 
 EXAMPLE = """\
@@ -50,6 +51,7 @@ A row stays finished if its runs are deleted and its file in FOLDER/outcomes is 
 
 If you change a config or a plugin afterwards, the outcomes that depend on it are stale. --rerun
 runs these rows again (--seeds and --only limit which ones), --accept keeps them, marked.
+After an edit of the code, --rerun --keep NAME also keeps the earlier version as a row of its own.
 """
 
 
@@ -133,6 +135,12 @@ def add(commands: Commands) -> None:
         "--accept",
         action="store_true",
         help="keep the old results of conditions whose config has changed, marked as stale",
+    )
+    study.add_argument(
+        "--keep",
+        metavar="NAME",
+        help="with --rerun: keep the earlier version of each row whose code was edited, as a row "
+        "with this name",
     )
     add_no_check(study)
     add_overwrite(study)
@@ -257,6 +265,7 @@ def _working_folder(arguments: argparse.Namespace, folder: Path | None) -> Path 
 def _study(arguments: argparse.Namespace) -> int:
     from launchers.studies.request import read, taken
     from pvvae.config.overrides import write_override
+    from pvvae.launch import exported
     from pvvae.study.answerable import unseen_data
 
     overrides = list(arguments.overrides)
@@ -267,6 +276,10 @@ def _study(arguments: argparse.Namespace) -> int:
     arguments.dry_run |= arguments.commands
     with _showing_progress():
         asked = read(arguments.file, overrides, seeds=arguments.seeds, only=arguments.only)
+    if arguments.keep is not None:
+        _keep(asked, arguments)
+        arguments.keep = None
+        return _study(arguments)
     if arguments.out is not None and not arguments.report:
         raise ConfigError("--out: is for --report; to run the study elsewhere, give folder=...")
     arguments.folder = arguments.out or asked.folder
@@ -299,7 +312,8 @@ def _study(arguments: argparse.Namespace) -> int:
     if arguments.dry_run and not is_script:
         return _dry_run(asked, arguments, warnings)
     if arguments.slurm:
-        _examine(asked if arguments.dry_run else _fresh(asked, arguments), arguments)
+        fresh = asked if arguments.dry_run else _fresh(asked, arguments)
+        _examine(_graph(fresh, arguments), arguments)
         if asked.is_measuring:
             line = "these jobs only time the networks' steps; repeat the command once they end"
             _warn([line], sys.stderr)
@@ -312,9 +326,25 @@ def _study(arguments: argparse.Namespace) -> int:
     if arguments.report:
         return _report(asked, out=arguments.out)
     fresh = _fresh(asked, arguments)
-    _examine(fresh, arguments)
-    status = _run(fresh, asked, arguments)
+    graph = _graph(fresh, arguments)
+    _examine(graph, arguments)
+    with exported(graph.code_variables):
+        status = _run(fresh, asked, arguments)
     return _study(arguments) if asked.is_measuring and status == 0 else status
+
+
+def _keep(asked: StudyRequest, arguments: argparse.Namespace) -> None:
+    """Add the earlier versions of the edited rows to the study."""
+    from pvvae.study.outcomes import arm_name
+    from pvvae.study.runs.gathering import earlier_outcome, stale_cells
+    from pvvae.study.runs.kept_rows import keep_rows
+
+    if not arguments.rerun or arguments.dry_run or arguments.report:
+        raise ConfigError("--keep: needs --rerun, and neither --dry-run nor --report")
+    stale = stale_cells(asked.study, asked.whole.cells)
+    outcomes = (earlier_outcome(asked.folder, c) for c in asked.whole.cells if c.name in stale)
+    for row in keep_rows(asked.study, list(filter(None, outcomes)), arguments.keep):
+        print(f"keeping the earlier code of {arm_name(row.source)!r} as the row {row.label!r}")
 
 
 def _claimed(arguments: argparse.Namespace, folder: Path) -> Path:
@@ -357,7 +387,7 @@ def _dry_run(asked: StudyRequest, arguments: argparse.Namespace, warnings: list[
         with _showing_progress():
             lines = list(plan_lines(asked, commands=arguments.commands, stages=arguments.no_check))
         print(*lines, sep="\n")
-        cost = _examine(asked, arguments) or remaining(asked)
+        cost = _examine(_graph(asked, arguments), arguments) or remaining(asked)
         _warn(warnings, sys.stdout)
     lines = text.getvalue().splitlines()
     if arguments.slurm:
@@ -436,18 +466,22 @@ def _without_stored(asked: StudyRequest, file: TextIO) -> StudyRequest:
     return replace(asked, expansion=replace(asked.expansion, cells=cells))
 
 
-def _examine(asked: StudyRequest, arguments: argparse.Namespace) -> str:
+def _graph(asked: StudyRequest, arguments: argparse.Namespace) -> StudyGraph:
+    from launchers.studies.jobs import StudyGraph
+
+    alone = 1 if asked.study.at_once > 1 and not arguments.dry_run else None
+    processes = None if arguments.slurm else arguments.processes or alone
+    return StudyGraph.of(asked, on_slurm=arguments.slurm, processes=processes)
+
+
+def _examine(graph: StudyGraph, arguments: argparse.Namespace) -> str:
     """Check the study's jobs; then submit them or get them ready, unless this is a dry run.
 
     Returns a line on their GPU-hours, if they would get GPUs from Slurm.
     """
     from launchers.pipelines.costs import cluster_estimate, place_of
     from launchers.pipelines.launch import examine, launch_on_slurm
-    from launchers.studies.jobs import StudyGraph
 
-    alone = 1 if asked.study.at_once > 1 and not arguments.dry_run else None
-    processes = None if arguments.slurm else arguments.processes or alone
-    graph = StudyGraph.of(asked, on_slurm=arguments.slurm, processes=processes)
     is_script = arguments.slurm and arguments.commands
     if arguments.slurm:
         jobs = launch_on_slurm(graph, arguments, as_script=is_script, waiting=_showing_progress)

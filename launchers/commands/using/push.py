@@ -81,8 +81,10 @@ def add(commands: Commands) -> None:
 
 
 def _push(arguments: argparse.Namespace) -> int:
+    import shutil
     from tempfile import TemporaryDirectory
 
+    from arch.plugins import COPY
     from pvvae.files import write_text
     from pvvae.pretrained.denoisers import holds_denoiser
     from pvvae.pretrained.runs import checkpoint_of
@@ -105,6 +107,8 @@ def _push(arguments: argparse.Namespace) -> int:
     with TemporaryDirectory() as made:
         folder = Path(made)
         card, message = (_write_generator if generates else _write_vae)(arguments, folder)
+        for copy in list(folder.rglob(COPY)):  # publishing weights must not publish source code
+            shutil.rmtree(copy)
         card = without_passwords(card)
         write_text(folder / "README.md", card)
         for path in folder.rglob("*.json"):  # they say which data the statistics are from

@@ -14,7 +14,7 @@ from typing import Any
 
 from diffusers import ModelMixin
 
-ENTRY, CODE = "modeling_pvvae", "code"
+ENTRY, CODE, COPY = "modeling_pvvae", "code", "code_copy"
 AUTO_MAP = {"AutoModel": f"{ENTRY}.AutoencoderPV"}
 HUB_OPTIONS = ("revision", "cache_dir", "force_download", "local_files_only", "token")
 
@@ -45,7 +45,7 @@ def _source_files(folder: Path) -> dict[str, bytes]:
         if importlib.util.find_spec(name) is None:
             raise ImportError(f"{name} is missing; run `pip install -r {folder}/requirements.txt`")
     paths = [about, *(folder / CODE).rglob("*.py"), folder / f"{ENTRY}.py"]
-    paths += folder.glob("requirements.txt")
+    paths += [*folder.glob("requirements.txt"), *filter(Path.is_file, (folder / COPY).rglob("*"))]
     return {path.relative_to(folder).as_posix(): path.read_bytes() for path in paths}
 
 
@@ -62,7 +62,7 @@ def _class_in(files: dict[str, bytes]) -> Any:
     about = json.loads(files[f"{CODE}/package.json"])
     name = about["name"]
     if name not in sys.modules:
-        copy = TemporaryDirectory(prefix=name)
+        copy: Any = TemporaryDirectory(prefix=name)
         _write(files, Path(copy.name))
         spec: Any = importlib.util.spec_from_file_location(name, f"{copy.name}/{CODE}/__init__.py")
         sys.modules[name] = importlib.util.module_from_spec(spec)
@@ -70,6 +70,10 @@ def _class_in(files: dict[str, bytes]) -> Any:
     package: Any = sys.modules[name]
     if not hasattr(package, "AutoencoderPV"):
         modules = [importlib.import_module(f"{name}.{module}") for module in about["modules"]]
+        folder = Path(package.temporary_copy.name, COPY)
+        if copy := importlib.import_module(f"{name}.arch.plugins").copy_in(folder):
+            for _, file in sorted(copy.plugins.items()):
+                importlib.import_module(f"{name}.arch.registry").load_plugin(folder / file)
         package.AutoencoderPV = _subclass(modules[0].AutoencoderPV, files)
     # A pipeline that is given a VAE looks for these two names in the module of its class.
     alias = sys.modules.setdefault(ENTRY, ModuleType(ENTRY))

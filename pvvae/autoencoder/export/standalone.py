@@ -2,29 +2,33 @@
 
 The copy has the modules that ``AutoencoderPV`` and the network import. Only the names of the
 packages change, so that it cannot clash with a module of the user's or with an installed pvvae.
+The user's own modules are copied as they are, and ``arch/plugins.py`` renames their imports.
 """
 
 import ast
-import dataclasses
 import hashlib
-import inspect
 import re
 import shutil
 import sys
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Iterator
+from contextlib import suppress
 from importlib.metadata import packages_distributions
 from importlib.util import decode_source
 from pathlib import Path
 
 from arch.interface import frozen_in
+from arch.plugins import Copy
 from pvvae import __version__
+from pvvae.arch_edits import name_in_arch, source_in_arch
 from pvvae.autoencoder.autoencoder import Autoencoder
 from pvvae.config.reading import read_object
 from pvvae.errors import ConfigError
 from pvvae.files import write_json, write_text
 from pvvae.packages import HOME
+from pvvae.pretrained.exported_code import write_code
 from pvvae.pretrained.vae_folder import frozen_encoder_note
 from pvvae.pretrained.weight_files import CONFIG
+from pvvae.run.code import classes_of
 
 ENTRY = Path(__file__).with_name("modeling_pvvae.py")
 """It is copied without being imported, since exporting needs no diffusers."""
@@ -59,9 +63,9 @@ T must be 1 plus a multiple of {time}, and H and W must be multiples of {space}.
 call `vae.enable_tiling()`. To normalise latents, subtract `vae.config.latents_mean` from each
 channel and divide it by `vae.config.latents_std`.
 
-`trust_remote_code=True` runs `modeling_pvvae.py` and the files in `code`. A pipeline that
-you save with this VAE needs that argument too. The methods that open runs, videos or latent files
-need pvvae itself.
+`trust_remote_code=True` runs `modeling_pvvae.py` and the files in `code` and, for a network of your
+own, in `code_copy`. A pipeline that you save with this VAE needs that argument too. The methods
+that open runs, videos or latent files need pvvae itself.
 """
 
 
@@ -69,19 +73,18 @@ def write_standalone(vae: Autoencoder, folder: Path) -> None:
     """Write what ``save_pretrained`` does, with the code, its requirements and a README.
 
     Raises:
-        ConfigError: if a plugin imports something that the folder can neither carry nor list.
+        ConfigError: if a file in ``arch`` imports in a way that cannot be renamed.
     """
-    roots = {MODEL: _file_of(MODEL)} | _defining_files(vae)
-    sources, needs = _closure(roots)
+    defining = dict.fromkeys(one.__module__ for one in classes_of(vae.config.backbone))
+    roots = [MODEL, *(one for one in defining if one.partition(".")[0] in OURS)]
+    vae.save_pretrained(folder)
+    copy = write_code(folder, vae.config.backbone, any_file=True)
+    own, needs = _imported_by(copy) if copy else ([], set[str]())
+    sources, needs = _closure([*roots, *own], needs)
     needs |= {"transformers"} if list(frozen_in(vae)) else set()
     known = {**packages_distributions(), "diffusers": [DIFFUSERS]}
-    if unknown := needs - known.keys():
-        raise ConfigError(
-            f"{vae.config.plugin}: imports {min(unknown)}, which is not an installed package; "
-            "move that code into the plugin's file"
-        )
-    package = f"pvvae_{hashlib.sha256(repr(sorted(sources.items())).encode()).hexdigest()[:8]}"
-    vae.save_pretrained(folder)
+    content = [sorted(sources.items()), copy and copy.files]
+    package = f"pvvae_{hashlib.sha256(repr(content).encode()).hexdigest()[:8]}"
     code = folder / "code"
     if (code / "package.json").is_file():  # the registry would import an earlier export's networks
         shutil.rmtree(code)
@@ -92,7 +95,8 @@ def write_standalone(vae: Autoencoder, folder: Path) -> None:
     )
     write_text(folder / ENTRY.name, ENTRY.read_text(encoding="utf-8"))
     write_text(
-        folder / "requirements.txt", "".join(f"{known[name][0]}\n" for name in sorted(needs))
+        folder / "requirements.txt",
+        "".join(f"{known.get(name, [name])[0]}\n" for name in sorted(needs)),
     )
     time, space = vae.backbone.stride
     height, width = min(vae.config.trained_sizes, default=(4 * space, 4 * space))
@@ -107,29 +111,31 @@ def write_standalone(vae: Autoencoder, folder: Path) -> None:
     )
 
 
-def _defining_files(vae: Autoencoder) -> dict[str, Path]:
-    """The modules that register the parts of the network, which no import leads to."""
-    found, configs = {}, [vae.config.backbone]
-    for config in configs:
-        configs += filter(dataclasses.is_dataclass, vars(config).values())  # type: ignore[arg-type]
-        name, file = type(config).__module__, Path(inspect.getfile(type(config)))
-        is_ours = name.partition(".")[0] in OURS
-        found[name if is_ours else "plugin_" + re.sub(r"\W", "_", file.stem)] = file
-    return found
+def _imported_by(copy: Copy) -> tuple[list[str], set[str]]:
+    """Our modules that the user's code imports, and the libraries that it always needs."""
+    found: list[tuple[str, bool]] = []
+    for name in copy.files:
+        with suppress(SyntaxError, ValueError):  # a data file, or a script that is never imported
+            found += _imports((copy.folder / name).read_bytes()) if name.endswith(".py") else []
+    ours = [name for name, _ in found if name.partition(".")[0] in OURS]
+    return ours, {name.partition(".")[0] for name, at_top in found if at_top} & {*copy.libraries}
 
 
-def _closure(roots: Mapping[str, Path]) -> tuple[dict[str, str], set[str]]:
+def _closure(roots: Iterable[str], needs: set[str]) -> tuple[dict[str, str], set[str]]:
     """The source of ``roots`` and our modules they import, by path, and the packages they need."""
     sources: dict[str, str] = {}
-    needs, waiting = set(), list(roots)
+    needs, waiting = set(needs), list(roots)
     for name in waiting:
-        file = roots.get(name) or _file_of(name)
+        file = _file_of(name)
         path = name.replace(".", "/") + ("/__init__.py" if file.stem == "__init__" else ".py")
         if path in sources or not file.is_file():  # the name is that of a function or a class
             continue
-        sources[path] = REPLACED[name] if name in REPLACED else decode_source(file.read_bytes())
+        source = source_in_arch(file) if name_in_arch(file) else file.read_bytes()
+        sources[path] = REPLACED[name] if name in REPLACED else decode_source(source or b"")
         waiting += filter(None, [name.rpartition(".")[0]])
-        for imported, at_top in _imports(sources[path], file):
+        if plain := re.search(r"(?m)^ *import ((?:arch|pvvae)\b\S*)", sources[path]):
+            raise ConfigError(f"{file}: write `from {plain[1]} import ...` to export this file")
+        for imported, at_top in _imports(sources[path]):
             package = imported.partition(".")[0]
             # A network may import a kernel when it runs. In pvvae, such imports serve other tasks.
             if package in OURS and (at_top or not name.startswith("pvvae")):
@@ -139,21 +145,19 @@ def _closure(roots: Mapping[str, Path]) -> tuple[dict[str, str], set[str]]:
     return sources, needs
 
 
-def _imports(source: str, file: Path) -> Iterator[tuple[str, bool]]:
+def _imports(source: str | bytes) -> Iterator[tuple[str, bool]]:
     """Each name that may be an imported module, and whether it is imported unconditionally."""
     tree = ast.parse(source)
     for node in ast.walk(tree):
-        if isinstance(node, ast.ImportFrom):
+        if isinstance(node, ast.ImportFrom) and not node.level:
             names = [str(node.module), *(f"{node.module}.{one.name}" for one in node.names)]
         elif isinstance(node, ast.Import):
             names = [one.name for one in node.names]
-            if own := [name for name in names if name.partition(".")[0] in OURS]:
-                raise ConfigError(f"{file}: write `from {own[0]} import ...` to export this file")
         else:
             continue
         yield from ((name, node in tree.body) for name in names)
 
 
 def _file_of(module: str) -> Path:
-    path = HOME.joinpath(*module.split("."))
+    path = HOME.resolve().joinpath(*module.split("."))
     return path / "__init__.py" if path.is_dir() else path.with_suffix(".py")

@@ -55,6 +55,7 @@ class Part:
     grids: Sequence[Grid] = ()
     plots: Sequence[Plot] = ()
     commands: Sequence[str] = ()
+    diffs: Sequence[str] = ()
     html: str = ""
     """What only the HTML page shows."""
     is_for_papers: bool = False
@@ -158,7 +159,7 @@ def _body(part: Part) -> str:
             *map(_table, part.grids),
             f'<div class="grid plots thirds">{figures}</div>' if figures else "",
             *(_figure(plot) for plot in part.plots if plot.players),
-            *(f"<pre>{escape(command)}</pre>" for command in part.commands),
+            *(f"<pre>{escape(command)}</pre>" for command in (*part.commands, *part.diffs)),
             part.html,
         )
     )
@@ -197,6 +198,7 @@ def markdown_of(document: Document, parts: Sequence[Part]) -> str:
             bullets(part.sentences),
             *map(markdown_table, part.grids),
             *(code_block(command, "sh") for command in part.commands),
+            *(code_block(diff, "diff") for diff in part.diffs),
         ]
         if any(body):
             blocks += [f"## {_heading(part.head)}", paragraph(part.lead), *body]

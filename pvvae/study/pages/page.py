@@ -35,6 +35,7 @@ from pvvae.study.pages.tables import (
     runs_csv,
     runs_grid,
 )
+from pvvae.study.runs.kept_rows import code_changes
 from pvvae.study.scaling.joint_law_analysis import analyse_law
 from pvvae.study.scaling.power_law_sentences import identified
 from pvvae.study.spec.entries import Measure
@@ -255,6 +256,11 @@ def _parts(analysis: Analysis) -> list[Part]:
             lead=REMARKS["changes"],
             grids=changes_grids(analysis),
             is_for_papers=True,
+        ),
+        Part(
+            key="code",
+            head="Changes of the code",
+            diffs=list(code_changes(analysis.study, outcomes)),
         ),
         Part(
             key="pareto",

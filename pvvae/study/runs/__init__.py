@@ -5,6 +5,7 @@ folders and writes its outcome. ``journal.py`` records the time and the failure 
 (``Journal``), and ``rate_choice.py`` picks the best learning rate of a sweep (``choose``).
 ``staleness.py`` explains why a run or an outcome no longer matches the study's file.
 ``network_facts.py`` gives the parameters and the latents of the rows' networks.
+``kept_rows.py`` keeps earlier versions of a row's code as rows of their own.
 
 Runs get their folders in ``study/spec/expansion.py``, and are started by ``launchers/studies``.
 """

@@ -85,14 +85,21 @@ def vae_run(study: Study, cell: Trial) -> Task | None:
 def row_facts(study: Study, cell: Trial) -> NetworkFacts | None:
     """The facts of the network in :func:`vae_run`."""
     run = vae_run(study, cell)
-    return None if run is None else facts_of(run.plain["backbone"])
+    return None if run is None else facts_of(backbone_in(run.plain))
+
+
+def backbone_in(plain: Mapping[str, Any]) -> Mapping[str, Any]:
+    """A config's section ``backbone``, whose name then means that config's version of a plugin."""
+    codec.load_plugins(plain)
+    section: Mapping[str, Any] = plain["backbone"]
+    return section
 
 
 def uncounted_networks(study: Study, cells: Sequence[Trial]) -> list[str]:
     """A warning for each row whose network has no facts, and so escapes the other two checks."""
     runs = {arm_name(cell.arm): vae_run(study, cell) for cell in cells}
     found = {
-        name: _facts("backbone", run.plain["backbone"])
+        name: _facts("backbone", backbone_in(run.plain))
         for name, run in runs.items()
         if run is not None
     }

@@ -15,6 +15,7 @@ from pvvae.run.outdated import changes_under
 from pvvae.run.resume import bound
 from pvvae.stored.runs import MIGRATED, migrate
 from pvvae.study.outcomes import Outcome
+from pvvae.study.runs.kept_rows import as_kept
 from pvvae.study.runs.rate_choice import stored_choice
 from pvvae.study.spec.entries import REFERENCE, referred
 from pvvae.study.spec.expansion import DIGITS, RUNS, Task, Trial
@@ -37,7 +38,8 @@ def why_another(cell: Trial, study: Study | None = None) -> str:
                 f"stage {stage}: {task.folder} was made with another config: {lines[0]}; move "
                 "it aside and run the study again"
             )
-        found = changes_under(task.folder, scored=study is None or stage in study.read)
+        with as_kept(task.sets):
+            found = changes_under(task.folder, scored=study is None or stage in study.read)
         # Runs of the study itself are known by their addresses, which do not cover captions.
         if changes := [c for c in found if c.key == CAPTIONS or not A_RUN.match(c.input.name)]:
             return (

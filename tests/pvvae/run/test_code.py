@@ -8,6 +8,7 @@ from pathlib import Path
 import pytest
 
 from arch.discriminator import PatchGAN2DConfig
+from pvvae.arch_edits import CHECKSUMS
 from pvvae.config.reading import file_digest
 from pvvae.errors import ConfigError
 from pvvae.files import write_text
@@ -45,7 +46,7 @@ def project(tmp_path, monkeypatch):
 
 
 def test_the_checksums_are_those_of_the_files_in_arch():
-    listed = dict(reversed(line.split()) for line in code.CHECKSUMS.read_text().splitlines())
+    listed = dict(reversed(line.split()) for line in CHECKSUMS.read_text().splitlines())
     there = {code.name_in_arch(file): file_digest(file) for file in code.ARCH.rglob("*.py")}
     assert listed == there, "run: sha256sum $(git ls-files 'arch/*.py') > pvvae/run/arch.sha256"
 

@@ -15,8 +15,9 @@ from pvvae.data.latents.metadata import vae_of_latents
 from pvvae.errors import ConfigError
 from pvvae.files import write_json, write_text
 from pvvae.pretrained.generator_files import FileRecord
-from pvvae.pretrained.runs import load_run_plugins, load_vae
+from pvvae.pretrained.runs import load_vae
 from pvvae.run.folder import read_config
+from pvvae.run.own_code import code_of
 from pvvae.run.run import Run, RunConfig
 from pvvae.run.trust import remember
 from stages.program import stored_config
@@ -30,6 +31,11 @@ def elsewhere(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     monkeypatch.setenv("PVVAE_CACHE", str(tmp_path / "cache"))
     monkeypatch.delenv("PVVAE_TRUSTED_CODE", raising=False)
+
+
+def load_plugins_of_run():
+    with code_of(RUN, read_config(RUN)):
+        pass
 
 
 def store(file, name, **facts):
@@ -56,7 +62,7 @@ def test_code_that_came_with_a_run_waits_until_it_is_named(file, name, monkeypat
     assert "which you have not named" in capsys.readouterr().err
     assert not Path("executed").exists()
     monkeypatch.setenv("PVVAE_TRUSTED_CODE", "sent")
-    load_run_plugins(RUN, read_config(RUN))
+    load_plugins_of_run()
     assert Path("executed").exists()
 
 
@@ -64,7 +70,7 @@ def test_a_plugin_that_this_process_has_named_needs_no_more():
     store(RUN / "x.py", "runs/vae/x.py")
     load_plugin(RUN / "x.py")
     Path("executed").unlink()
-    load_run_plugins(RUN, read_config(RUN))
+    load_plugins_of_run()
     assert not Path("executed").exists()  # it is imported once
 
 
@@ -73,7 +79,7 @@ def test_the_paths_that_a_run_has_stored_are_no_consent(typed):
     file = Path("sent/x.py").absolute()
     store(file, "x.py" if typed else file, folder=str(RUN.absolute()), plugins={"x.py": str(file)})
     with pytest.raises(ConfigError, match="which you have not named"):
-        load_run_plugins(RUN, read_config(RUN))
+        load_plugins_of_run()
     assert not Path("executed").exists()
 
 
@@ -82,7 +88,7 @@ def test_a_note_of_another_user_is_no_consent(monkeypatch):
     monkeypatch.setattr(os, "getuid", lambda: 54321)  # the note then belongs to someone else
     remember({"plugins": ["sent/x.py"]})
     with pytest.raises(ConfigError, match="which you have not named"):
-        load_run_plugins(RUN, read_config(RUN))
+        load_plugins_of_run()
 
 
 def test_a_project_that_moves_keeps_the_plugins_that_it_was_trained_with(group):
@@ -92,7 +98,7 @@ def test_a_project_that_moves_keeps_the_plugins_that_it_was_trained_with(group):
     shutil.rmtree("first")
     Path("executed").unlink()
     store(Path("sent/x.py"), "x.py", folder="/before")
-    load_run_plugins(RUN, read_config(RUN))
+    load_plugins_of_run()
     assert Path("executed").exists()
 
 
