@@ -306,11 +306,15 @@ def _check_before(run: Path, backbone: BackboneConfig) -> None:
     check_vae_run(backbone, run)
 
 
-def build_vae(config: VAETrainingConfig) -> PredictiveVAE:
-    """Build the VAE, and load the weights that ``init`` names."""
+def build_vae(config: VAETrainingConfig, *, resumes: bool = False) -> PredictiveVAE:
+    """Build the VAE, and load ``init``, unless it ``resumes`` and so overwrites all weights."""
     with torch.random.fork_rng(devices=[]):
         torch.manual_seed(seeding.key(config.seed, "weights", "vae"))
         vae = PredictiveVAE(config.backbone.build(), pad=config.pad)
+    # A checkpoint restores no frozen weights, and a regularizer may keep a copy of the first ones.
+    is_restored = all(one.requires_grad for one in vae.parameters())
+    if resumes and is_restored and not config.objective.active_regularizers:
+        return vae
     if (narrower := config.narrower_init) is not None:
         widen(vae, load_vae(narrower))
     elif (variant := config.variant_init) is not None:
@@ -322,12 +326,13 @@ def build_vae(config: VAETrainingConfig) -> PredictiveVAE:
     return vae
 
 
-def build_discriminator(config: VAETrainingConfig) -> torch.nn.Module:
+def build_discriminator(config: VAETrainingConfig, *, resumes: bool = False) -> torch.nn.Module:
     """Build the discriminator, with the previous stage's weights if its config is the same."""
     assert config.discriminator is not None
     with torch.random.fork_rng(devices=[]):
         torch.manual_seed(seeding.key(config.seed, "weights", "discriminator"))
         network = config.discriminator.build()
-    if config.init_run is not None:
+    is_overwritten = resumes and all(one.requires_grad for one in network.parameters())
+    if config.init_run is not None and not is_overwritten:
         load_discriminator_weights(network, config.discriminator, run=config.init_run)
     return network

@@ -22,6 +22,7 @@ from pvvae.engine import Engine, KernelFlags, compile_static, share_clips, step_
 from pvvae.model import head_of
 from pvvae.pretrained.runs import checkpoint_of
 from pvvae.run import checkpoints
+from pvvae.run.checkpoints import verify_once
 from pvvae.run.declarations import read_provenance
 from pvvae.run.run import Run
 from pvvae.stored.steps import CLEAN_AVERAGE
@@ -287,7 +288,8 @@ class VAETrainer:
         self.data = opened.train
         self.quarantine = self.data.quarantine
         say_idle(self.data.schedule, sp_size=sp_size)
-        vae = build_vae(config)
+        self._resumes = verify_once(run.folder)
+        vae = build_vae(config, resumes=self._resumes and not freeze_encoder)
         grids = (Grid.of(vae.backbone, (b.frames, b.height, b.width)) for b in config.data.buckets)
         self.tokens = [grid.groups * grid.height * grid.width for grid in grids]
         """Latent cells of a clip, by bucket."""
@@ -351,7 +353,7 @@ class VAETrainer:
         if self.config.discriminator is None:
             return None
         engine = Engine(
-            build_discriminator(self.config),
+            build_discriminator(self.config, resumes=self._resumes),
             config=self.config.discriminator_engine,
             optimizer=self.config.discriminator_optimizer,
             accumulation=len(self.micro_batches),
@@ -359,7 +361,7 @@ class VAETrainer:
             name="discriminator",
         )
         trainer = DiscriminatorTrainer(engine, self.config.objective)
-        if self.config.init_run is not None and self.config.objective.weight_lecam:
+        if self.config.init_run and self.config.objective.weight_lecam and not self._resumes:
             trainer.load_anchors(checkpoint_of(self.config.init_run).folder)
         return trainer
 

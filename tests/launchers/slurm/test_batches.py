@@ -19,7 +19,7 @@ from launchers.pipelines.pipeline import Pipeline, read_pipeline
 from launchers.slurm import nodes as nodes_module
 from launchers.slurm import queue as queue_module
 from launchers.slurm.batches import options, plan, script
-from launchers.slurm.nodes import LAUNCH, cores_option
+from launchers.slurm.nodes import DEAF, LAUNCH, cores_option
 from launchers.slurm.queue import Queued, claim
 from launchers.status import runs as runs_module
 from pvvae.accelerator import GIVEN, VISIBLE
@@ -238,7 +238,7 @@ def test_processes_on_a_node_see_the_gpus_that_slurm_gave() -> None:
     launcher = ["env"]  # prints what it was given, in the place of deepspeed's launcher
     for given, told in (({VISIBLE: "2,3"}, f"{GIVEN}=2,3"), ({}, None)):
         environment = {"PATH": os.environ["PATH"], "SLURM_NODEID": "0", **given}
-        script = LAUNCH.replace(f'-m {LAUNCHER} --node_rank "$SLURM_NODEID"', "")
+        script = LAUNCH.replace(f"-c '{DEAF}' -m {LAUNCHER} --node_rank \"$SLURM_NODEID\"", "")
         said = subprocess.run(
             ["bash", "-c", script, *launcher], env=environment, capture_output=True, text=True
         ).stdout.splitlines()
