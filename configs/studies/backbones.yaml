@@ -2,12 +2,14 @@
 # Run: pvvae study configs/studies/backbones.yaml videos=DIR size=small
 # "networks=[cnn, vit, mine.yaml]" compares exactly those networks, at equal=flops, parameters, time or steps. include=latte then adds
 # generation. sweep=false skips the sweeps. A trained model in that list, such as wan2.2 or box:vit, is only scored, as a reference.
+# "subsets=[8, 32, 128]" or "parameters=[20M, 40M, 80M]" gives each network a scaling law, and forecast= a forecast.
 # Without networks=, the last two rows show what shared rates would have changed. include=rae adds a VAE on a frozen pretrained
 # encoder, and include=vit_plus adds our Transformer with spatial windows and a head without seams.
 title: "CNN or Transformer, at equal FLOPs"
 folder: runs/studies/backbones
 note: Every row gets the FLOPs of the first one for each stage of its VAE.   # the page adds which stages ran
-variables: {videos: data/mine, size: full, networks: null, equal: null, sweep: null}
+variables: {videos: data/mine, size: full, networks: null, equal: null, sweep: null,
+  subsets: null, parameters: null, forecast: null, latte_videos: null}
 seeds: [0, 1, 2]
 count_optimizer: true            # with optimizer=muon, the budgets include its matrix products
 stages:

@@ -3,12 +3,15 @@
 # pipeline=FOLDER takes the videos and all settings from a pipeline. The default sizes need 16 training videos.
 # "subsets=[8, 32, 128]" chooses other sizes, and forecast=1000 stores a forecast for that many videos.
 # include=baseline adds the VAE without prediction. include=latte adds generation, and with latte_videos=all only the VAE's data changes.
+# "networks=[vit, mine.yaml]" gives each network a curve, with the budgets, sweeps and seeds of backbones.yaml.
+# "parameters=[20M, 40M, 80M]" varies the size of the networks instead of the videos.
 title: What twice the videos would gain
 folder: runs/studies/data_size
 note: >-
   The rows differ only in their share of the training videos. All take the same steps, and are scored on the same held-out clips, with pixels
   in [-1, 1]. Each seed draws its own nested subsets. No decoder is fine-tuned. More videos may gain more with longer training or a larger network.
-variables: {videos: data/mine, size: full, backbone: vit, pipeline: null, subsets: null, forecast: null, latte_videos: null}
+variables: {videos: data/mine, size: full, backbone: vit, pipeline: null, subsets: null, forecast: null, latte_videos: null,
+  networks: null, equal: null, sweep: null, parameters: null}
 pipelines: [runs/vit]
 seeds: [0, 1]
 stages:

@@ -2,9 +2,10 @@
 
 Begin with ``read`` in ``request.py``, which expands the file into a ``StudyRequest``.
 ``variables.py`` applies variables such as ``videos=``. ``subsets.py`` and ``networks.py`` make the
-rows that ``subsets=`` and ``networks=`` ask for, and ``exact_scores.py`` replaces gFVD on the
-balls. ``laws.py`` expands scaling laws into cells. ``resolver.py`` resolves each cell's configs,
-relative values and FLOP budgets, and ``equal_costs.py`` adds budgets of steps, parameters and time.
+rows that ``subsets=`` and ``networks=`` ask for, ``axes.py`` combines them, and
+``exact_scores.py`` replaces gFVD on the balls. ``laws.py`` expands scaling laws into cells.
+``resolver.py`` resolves each cell's configs, relative values and FLOP budgets, and
+``equal_costs.py`` gives the networks of a comparison their budgets and sizes.
 ``origins.py`` traces where values come from, and ``code.py`` says which source files enter a hash.
 ``description.py`` tells the page which stages train.
 

@@ -1,4 +1,4 @@
-"""Budgets that give the networks of a comparison equal steps, parameters or training time."""
+"""Budgets that give the networks of a comparison equal FLOPs, steps, parameters or time."""
 
 import bisect
 import math
@@ -6,6 +6,8 @@ from collections.abc import Callable, Mapping
 from dataclasses import replace
 from typing import Any
 
+from launchers.studies.axes import PARAMETERS, SAME_CLIPS, VIDEOS, axis_of
+from launchers.studies.networks import FACTOR
 from launchers.studies.resolver import SECONDS, CellSets, Resolver
 from pvvae.errors import ConfigError
 from pvvae.run.folder import training_seconds
@@ -13,6 +15,7 @@ from pvvae.study.outcomes import Arm
 from pvvae.study.runs.gathering import is_done
 from pvvae.study.runs.network_facts import facts_of
 from pvvae.study.spec.entries import (
+    FLOPS,
     Answer,
     MeasureEntry,
     Sets,
@@ -83,32 +86,71 @@ def with_timing_stages(study: Study) -> Study:
 
 
 class EqualCosts(CellSets):
-    """Reads the budget ``baseline`` as the baseline's steps, parameters or time."""
+    """Reads the budget ``baseline`` as the first network's cost, and scales rows to their size."""
 
     def __init__(
         self, study: Study, resolver: Resolver, stated: Callable[[Arm, str], Sets], *, equal: str
     ) -> None:
-        super().__init__(study, resolver, stated)
-        self._equal = equal
+        super().__init__(study, resolver, self._of_config)
+        self._equal, self._rows = equal, stated
         self.measuring: dict[str, Task] = {}
         """The runs that must finish before the steps are known, after those that they build on."""
 
+    def reached(self) -> list[tuple[Arm, int, int | None]]:
+        """Each row that asks for parameters, with their number and that of its network."""
+        stage = str(self._study.data)
+        return [
+            (arm, wanted, self._parameters(stage, self._unbudgeted(arm, stage)[0]))
+            for arm in (self._study.arms if self._study.data else ())
+            if (wanted := self._rows(arm, stage).get(PARAMETERS))
+        ]
+
+    def _parameters(self, stage: str, sets: Sets) -> int | None:
+        network = self._resolver.whole(stage, sets).get("backbone")
+        return facts.parameters if network and (facts := facts_of(network)) else None
+
+    def _of_config(self, arm: Arm, stage: str) -> Sets:
+        """A row's keys for a stage's config."""
+        sets = self._rows(arm, stage)
+        if self._study.stages[stage].command is not None:
+            return sets
+        if self._equal == "time" and sets.get("data.train") == SAME_CLIPS:
+            # The whole config of the VAE needs its steps, which this stage must first help to time.
+            sets = sets | {"data.train": self._rows(arm, "vae").get("data.train", SAME_CLIPS)}
+        return {key: value for key, value in sets.items() if key != PARAMETERS}
+
+    def _unbudgeted(self, arm: Arm, stage: str) -> tuple[Sets, Any]:
+        sets, budget = super()._unbudgeted(arm, stage)
+        if PARAMETERS in arm and (wanted := self._rows(arm, stage).get(PARAMETERS)):
+            sets = self._scaled(stage, sets, wanted)
+        return sets, budget
+
+    def _scaled(self, stage: str, sets: Sets, parameters: int) -> Sets:
+        keys = near_parameters(self._resolver.whole(stage, sets)["backbone"], parameters)
+        scaled = {f"backbone.{key}": value for key, value in keys.items()}
+        return {key: value for key, value in sets.items() if key not in scaled} | scaled
+
     def _like_baseline(self, arm: Arm, stage: str, sets: Sets) -> tuple[Sets, int]:
-        baseline = self._study.arm({})
-        theirs = self._resolver.whole(stage, self(baseline, stage))
+        axis = axis_of(self._study)
+        baseline = {**arm, FACTOR: self._study.baseline[FACTOR]} if axis else self._study.arm({})
+        first = self(baseline, stage)
+        if self._equal == FLOPS:
+            budget = self.flops(baseline, stage)
+            if axis == PARAMETERS:  # else the steps would jump with the rounding of the widths
+                own, target = (self._parameters(stage, one) for one in (sets, first))
+                budget *= own / target if own and target else 1
+            return sets, self._steps_within(budget, arm, stage, sets)
+        theirs = self._resolver.whole(stage, first)
         if self._equal == "time":
-            base, own = (self._step_seconds(one, stage) for one in (baseline, arm))
-            ratio = 1.0 if base is None or own is None else base / own
+            base, took = (self._step_seconds(one, stage) for one in (baseline, arm))
+            ratio = 1.0 if base is None or took is None else base / took
             return sets, max(1, round(theirs["steps"] * ratio))
         plain = self._resolver.whole(stage, sets)
         # A size gives some networks larger batches, and they would then see more clips.
         if "data" in plain and plain["data"]["buckets"] != theirs["data"]["buckets"]:
             sets = sets | {"data.buckets": theirs["data"]["buckets"]}
-        target = facts_of(theirs["backbone"]) if "backbone" in theirs else None
-        if self._equal == "parameters" and target is not None:
-            keys = near_parameters(plain["backbone"], target.parameters)
-            scaled = {f"backbone.{key}": value for key, value in keys.items()}
-            sets = {key: value for key, value in sets.items() if key not in scaled} | scaled
+        if self._equal == PARAMETERS and (target := self._parameters(stage, first)):
+            sets = self._scaled(stage, sets, target)
         return sets, theirs["steps"]
 
     def _step_seconds(self, arm: Arm, stage: str) -> float | None:
@@ -145,6 +187,8 @@ class EqualCosts(CellSets):
 
     def _briefly(self, arm: Arm, stage: str) -> Sets:
         """The overrides of a stage that measures time, or of one that such a stage builds on."""
+        if axis_of(self._study) == VIDEOS:  # one measurement serves all subsets
+            arm = {factor: label for factor, label in arm.items() if factor != VIDEOS}
         if (name := stage.removesuffix(TIMING)) == stage:
             return self(arm, stage)
         sets = self._unbudgeted(arm, name)[0]

@@ -11,6 +11,7 @@ from typing import Any
 from launchers.jobs.command import Command, ConsoleCommand, StageCommand, typed
 from launchers.pipelines.annotations import skipping_unreadable, take_skip_unreadable
 from launchers.recipe import Recipe
+from launchers.studies.axes import with_reached_sizes
 from launchers.studies.code import StudyCode
 from launchers.studies.description import note_of
 from launchers.studies.equal_costs import EqualCosts, with_timing_stages
@@ -478,8 +479,11 @@ def _read(
         kept = KeptRows(study)
         study, own_sets = kept.added_to(study), kept.sets_of(own_sets, study)
         sets_of = CellSets(study, resolver, own_sets)
-        if equal is not None and equal != "flops":
+        flaws, left_out = list[str](), list[str]()
+        if equal is not None:
             sets_of = EqualCosts(study, resolver, own_sets, equal=equal)
+            if reached := sets_of.reached():
+                study, left_out = with_reached_sizes(study, reached, flaws)
         whole = expand(
             study,
             _with_earlier(study, chosen),
@@ -493,12 +497,12 @@ def _read(
         _check_plugin_measures(study, whole)
     except ConfigError as error:
         raise ConfigError(mistake_in_network_file(study, error) or f"{path}: {error}") from None
-    flaws = _uncounted_optimizer(study, whole, counted=sets_of.count_optimizer)
+    flaws += _uncounted_optimizer(study, whole, counted=sets_of.count_optimizer)
     flaws += unequal_compression(study, whole.cells)
     flaws += unequal_parameters(study, whole.cells) if equal == "parameters" else []
     flaws += unequal_given_frames(study, whole.cells)
     flaws += recipe.flaws if recipe else []
-    caveats = [*flaws, *uncounted_networks(study, whole.cells)]
+    caveats = [*flaws, *left_out, *uncounted_networks(study, whole.cells)]
     note = " ".join([*caveats, note_of(study, stated, whole.cells)]).strip()
     study = replace(study, count_optimizer=sets_of.count_optimizer, note=note)
     cells = _chosen([c for c in whole.cells if c.seed in chosen], only)

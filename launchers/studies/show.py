@@ -13,6 +13,7 @@ from arch import registry
 from launchers.closing import counted
 from launchers.jobs.command import StageCommand, typed
 from launchers.status.runs import hours
+from launchers.studies.axes import VIDEOS, axis_of
 from launchers.studies.networks import equal_of
 from launchers.studies.request import UNCHOSEN, StudyRequest, taken
 from pvvae import formats
@@ -175,7 +176,11 @@ def plan_lines(asked: StudyRequest, *, commands: bool, stages: bool = True) -> I
 
 def _networks(asked: StudyRequest) -> Iterator[str]:
     """A table of each row's VAE, if the rows differ in their networks."""
-    cells = {arm_name(cell.arm): cell for cell in asked.expansion.cells or asked.whole.cells}
+    alike = VIDEOS if axis_of(asked.study) == VIDEOS else None  # the subsets cost the same
+    cells = {
+        arm_name({factor: label for factor, label in cell.arm.items() if factor != alike}): cell
+        for cell in asked.expansion.cells or asked.whole.cells
+    }
     rows, target = [], None
     if equal_of(asked.study) == "parameters":
         baseline = next(cell for cell in asked.whole.cells if cell.arm == asked.study.arm({}))

@@ -41,7 +41,7 @@ def with_subsets(study: DeclaredStudy, variables: Mapping[str, Any]) -> Declared
     Raises:
         ConfigError: for a value that cannot be read.
     """
-    if (place := _sizing(study)) is None:
+    if (place := sizing(study)) is None:
         return study
     if variables.get(SUBSETS) is not None:
         study = _with_rows(study, *place, _amounts(variables[SUBSETS]))
@@ -53,7 +53,7 @@ def with_subsets(study: DeclaredStudy, variables: Mapping[str, Any]) -> Declared
     return study
 
 
-def _sizing(study: DeclaredStudy) -> tuple[str, str] | None:
+def sizing(study: DeclaredStudy) -> tuple[str, str] | None:
     """The factor that sets the size of a subset, and the stage that takes that subset."""
     for stage, entry in study.stages.items():
         if (entry.command or "").startswith(SUBSET_COMMAND) and BY_FRACTION in str(entry.command):
@@ -63,12 +63,13 @@ def _sizing(study: DeclaredStudy) -> tuple[str, str] | None:
     return None
 
 
-def _listed(given: Any) -> list[Any]:
+def as_list(given: Any) -> list[Any]:
+    """A variable's list, which may also be written with commas alone."""
     return list(given) if isinstance(given, list | tuple) else str(given).split(",")
 
 
 def _forecast_sizes(given: Any) -> tuple[float, ...]:
-    for value in (values := _listed(given)):
+    for value in (values := as_list(given)):
         if not re.fullmatch(r"[1-9][0-9]{0,14}", str(value).strip()):
             raise ConfigError(
                 f"{FORECAST}: takes numbers of videos, as in {FORECAST}=1000; got {quoted(value)}"
@@ -79,7 +80,7 @@ def _forecast_sizes(given: Any) -> tuple[float, ...]:
 def _amounts(given: Any) -> list[Amount]:
     """Read ``subsets``. A whole number is a count, so 1 is one video, and 1.0 is all of them."""
     amounts: list[Amount] = []
-    for value in _listed(given):
+    for value in as_list(given):
         word, amount = str(value).strip(), None
         with suppress(ConfigError):
             amount = Fraction(1) if word == ALL else parse_fraction(word)
@@ -110,16 +111,30 @@ def _source(study: DeclaredStudy, stage: str) -> Any:
     return entry.set.get(word.strip("{}"), word)
 
 
+def on_all_videos(study: DeclaredStudy, stage: str) -> tuple[DeclaredStudy, dict[str, Sets]]:
+    """The study whose stages read all videos, and by stage the keys that read the subset again."""
+    taking, stages = _taking(study, stage), dict(study.stages)
+    for name, sets in taking.items():
+        whole = dict.fromkeys(sets, _source(study, stage))
+        stages[name] = replace(stages[name], set=stages[name].set | whole)
+    return replace(study, stages=stages), taking
+
+
+def _taking(study: DeclaredStudy, stage: str) -> dict[str, Sets]:
+    return {
+        name: sets
+        for name, entry in study.stages.items()
+        if (sets := {key: value for key, value in entry.set.items() if value == f"${stage}"})
+    }
+
+
 def _with_rows(
     study: DeclaredStudy, factor: str, stage: str, amounts: list[Amount]
 ) -> DeclaredStudy:
     """Give the factor one value for each amount. The largest is the default baseline."""
     # All videos are read without a subset, so that the runs of pipelines and studies are reused.
-    whole: dict[str, Sets] = {
-        name: {key: _source(study, stage) for key in keys}
-        for name, entry in study.stages.items()
-        if (keys := [key for key, value in entry.set.items() if value == f"${stage}"])
-    }
+    source = _source(study, stage)
+    whole = {name: dict.fromkeys(sets, source) for name, sets in _taking(study, stage).items()}
     rows: dict[str, dict[str, Sets]] = {}
     for amount in amounts:
         label = _label(amount)

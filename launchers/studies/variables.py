@@ -18,11 +18,12 @@ from launchers.recipe.sizes import LADDER, SHIPPED, read_size, size_label
 from launchers.recipe.variables import Variables, is_variable, read_variables, split_words
 from launchers.shipped_configs import config_named
 from launchers.slurm.resources import over_defaults
+from launchers.studies.axes import PARAMETERS, check_law, comparison_places, with_axes
 from launchers.studies.exact_scores import with_exact_scores
-from launchers.studies.networks import EQUAL, NAME, NETWORK, equal_of, with_networks, with_own_class
+from launchers.studies.networks import NAME, NETWORK, equal_of, with_own_class
 from launchers.studies.origins import StatedSets, design_of
 from launchers.studies.resolver import is_relative
-from launchers.studies.subsets import with_subsets, without_empty_subsets
+from launchers.studies.subsets import SUBSETS, without_empty_subsets
 from pvvae import config as codec
 from pvvae.addresses import is_remote
 from pvvae.config import layers
@@ -180,7 +181,8 @@ def read_with_variables(path: Path, words: Sequence[str]) -> tuple[Study, Stated
         words = [word for word in words if word not in named]
     own = [word for word in words if is_own(word) and word.partition("=")[0] not in declared]
     typed, keys = split_words([word for word in words if word not in own])
-    are_rows_typed = not keys.keys().isdisjoint(("networks", "equal"))
+    new_axes = (name for name in (SUBSETS, PARAMETERS) if declared.get(name) is None)
+    are_rows_typed = not keys.keys().isdisjoint(("networks", "equal", *new_axes))
     nested = codec.apply_overrides({}, own).get("variables")
     given = {**declared, **(nested if isinstance(nested, Mapping) else {}), **keys, **typed}
     asked = _kind_of(str(given.get("size", "full")), path)
@@ -195,14 +197,17 @@ def read_with_variables(path: Path, words: Sequence[str]) -> tuple[Study, Stated
     def with_own_variables(study: DeclaredStudy) -> DeclaredStudy:
         own_variables = (item for item in study.variables.items() if not is_variable(item[0]))
         placeholders.update({name: keys.pop(name, value) for name, value in own_variables})
-        study = with_subsets(without_removed(study, merged), placeholders)
-        study = with_networks(study, placeholders, merged, flaws)
+        check_law(study, keys)
+        study = without_removed(study, merged)
+        study = with_axes(study, placeholders, merged, flaws, backbone=typed.get("backbone"))
         return with_exact_scores(study, merged) if on_balls else study
 
     study = decode_study(without_nulls(merged, path), path, adapt=with_own_variables)
     if (pipeline := study.variables.get(PIPELINE) if pipeline is None else pipeline) is not None:
         if typed:
             raise ConfigError(f"{next(iter(typed))}: comes from {pipeline}; leave one of them out")
+        if equal_of(study):
+            raise ConfigError(f"{PIPELINE}: has one network; to compare, give videos=DIR size=NAME")
         study = on_pipeline(study, Path(str(pipeline)).expanduser())
     chosen = {name: str(value) for name, value in study.variables.items() if is_variable(name)}
     variables = chosen | typed
@@ -274,10 +279,8 @@ def _places(study: Study, recipe: Recipe) -> dict[str, Any]:
     networks = list(dict.fromkeys(one["name"] for one in backbones if isinstance(one, Mapping)))
     size = recipe.name.removeprefix(f"{[one for one in backbones if one][-1]['name']}_")
     names = [f"{network}_{size}" for network in networks]
-    if equal := equal_of(study):  # the folder stays the same when a network is added
-        folders = {one: f"{study.folder}/{size}_equal_{one}" for one in EQUAL}
-        others = (f"{study.folder}/{size}", *folders.values())
-        return {"folder": folders[equal], "shares": (*study.shares, *others)}
+    if equal_of(study):
+        return comparison_places(study, size)
     return {
         "folder": f"{study.folder}/{recipe.name if len(networks) == 1 else size}",
         "shares": tuple(f"{folder}/{name}" for folder in study.shares for name in names),

@@ -31,6 +31,8 @@ def shortcomings(study: Study, seeds: Collection[int]) -> list[str]:
             )
         sizes = Counter(name for arm in study.arms if (name := answer.curve_of(arm)) is not None)
         least = power_law_analysis.FEWEST
+        if answer.x == "parameters" and max(sizes.values(), default=0) >= least:
+            sizes.clear()  # a network that cannot be scaled still stands beside the others' laws
         found += [
             f"answer: a scaling law needs {least} sizes, and curve {name!r} has {count}; add "
             f"{least - count} more"

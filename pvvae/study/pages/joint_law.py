@@ -339,7 +339,7 @@ def laws_csv(laws: Sequence[LawAnalysis]) -> str:
 BATCH = ("data.buckets", "data.slots", "batch", "slots")
 """Keys that decide the tokens of a step."""
 SIZE_FILE_HEADER = """\
-# A scaling law's advice for {hours:g} hours of training in {stages}.
+# A scaling law's advice for at most {hours:g} hours of training in {stages}.
 # Learning rates are extrapolated from the study's sweeps. Other stages keep their steps and rates.
 """
 

@@ -81,7 +81,8 @@ def _scores(one: Swept) -> str:
 
 
 def _colour(analysis: Analysis, one: Swept) -> int:
-    return next((analysis.colour(cell) for cell in analysis.cells if cell.name == one.cell), 0)
+    cells = (cell for cell in analysis.cells if one.cell in (cell.name, *cell.arm.values()))
+    return next(map(analysis.colour, cells), 0)
 
 
 def sweep_plots(analysis: Analysis) -> list[Plot]:

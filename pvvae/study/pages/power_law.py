@@ -22,6 +22,7 @@ from pvvae.study.pages.drawing import (
     legend,
     look_of,
     means_with_band,
+    shortened,
     size_axis,
     value_axis,
 )
@@ -36,6 +37,8 @@ FORECAST = {"color": INK, "marker": "_", "markersize": 13, "linestyle": ""}
 """The look of a forecast. It is a wide bar, so that the result on top of it stays visible."""
 TRIVIAL = {"color": GREY, "linewidth": 0.8, "linestyle": (0, (1, 1.5))}
 """The look of the trivial forecast, which repeats the loss of the largest fitted size."""
+APART = 0.022
+"""The share of the axis between the intervals of two curves' forecasts."""
 
 
 def scaling_plots(analysis: Analysis) -> list[Plot]:
@@ -90,17 +93,21 @@ def _over_sizes(analysis: Analysis, measure: Measure) -> Plot | None:
             else:
                 means_with_band(axes, sizes, seeds, looks[curve])
             values += [value for one in seeds for value in one]
-        for forecast in forecasts:
-            values += _forecast(
-                axes, forecast, looks[forecast.curve] if _named(looks) else FORECAST
-            )
         places = [size for rows in curves.values() for size, _ in rows]
-        size_axis(axes, places + [forecast.seen for forecast in forecasts])
+        places += [forecast.seen for forecast in forecasts]
+        for forecast in forecasts:
+            if _named(looks):  # side by side, so that their intervals do not hide each other
+                place = list(looks).index(forecast.curve) - (len(looks) - 1) / 2
+                aside = (max(places) / min(places)) ** (APART * place)
+                values += _forecast(axes, forecast, looks[forecast.curve], aside=aside)
+            else:
+                values += _forecast(axes, forecast, FORECAST)
+        size_axis(axes, _ticks(analysis, places))
         value_axis(axes, values, log=True if laws else None)
         series = _named(looks)
         if forecasts:
             series = series or [("Measured", look | {"linestyle": ""}) for look in looks.values()]
-            series += [("Forecast", FORECAST), ("Trivial forecast", TRIVIAL)]
+            series += [("Forecast", FORECAST), *[("Trivial forecast", TRIVIAL)] * (len(looks) < 2)]
         legend(axes, series)
         marks = "line: the law; band: its 90% interval" if laws else "band: 95% interval"
         title = f"{label} over the {size_name(study.answer.x)}"
@@ -126,22 +133,38 @@ def _line(law: Scaling) -> list[float]:
     return sizes
 
 
-def _forecast(axes: Any, forecast: SizeForecast, look: Look) -> list[float]:
-    """Draw a forecast with its interval, and return the losses that the axis should hold."""
-    loss = forecast.loss
+def _forecast(
+    axes: Any, forecast: SizeForecast, look: Look, *, aside: float | None = None
+) -> list[float]:
+    """Draw a forecast with its interval, and return the losses that the axis should hold.
+
+    Among several curves, its interval stands ``aside`` by a factor, and a line leads to it.
+    """
+    loss, colour = forecast.loss, {"color": look["color"]}
     ends = [loss.low, loss.high] if math.isfinite(loss.high) else []
-    axes.plot([forecast.seen] * len(ends), ends, "_-", color=look["color"], linewidth=0.7)
-    axes.plot([forecast.seen], [loss.value], zorder=1.5, **FORECAST | {"color": look["color"]})
-    largest = max(run.size for run in forecast.fitted)
-    axes.plot([largest, forecast.seen], [forecast.trivial] * 2, zorder=1.5, **TRIVIAL)
+    axes.plot([forecast.seen * (aside or 1)] * len(ends), ends, "_-", linewidth=0.7, **colour)
+    axes.plot([forecast.seen], [loss.value], zorder=1.5, **FORECAST | colour)
+    line = [max(run.size for run in forecast.fitted), forecast.seen]
+    end, style = (forecast.trivial, TRIVIAL) if aside is None else (loss.value, TRIVIAL | colour)
+    axes.plot(line, [forecast.trivial, end], zorder=1.5, **style)
     return [loss.value, *(end for end in ends if 0.5 < end / loss.value < 2)]
+
+
+def _ticks(analysis: Analysis, sizes: Sequence[float]) -> set[float]:
+    """Where to mark a size. Networks differ in their parameters, so those get round numbers."""
+    if analysis.study.answer.x != "parameters":
+        return set(sizes)
+    low, high = min(sizes), max(sizes)
+    times = (1, 2, 5) if high > 10 * low else (1, 2, 3, 4, 6, 8)
+    round_ones = {float(one * 10**power) for power in range(13) for one in times}
+    return {size for size in round_ones if low / 1.1 < size < 1.1 * high} or {low, high}
 
 
 def _gains(analysis: Analysis, gains: Sequence[Gain]) -> Plot:
     """The gain of each curve over the one that all are compared with."""
     measure, looks, values = analysis.study.drawn, _looks(analysis), [0.0]
     factor, unit = (100.0, "%") if gains[0].trend.relative else (1.0, measure.unit)
-    y = f"change in {measure.label}" + (f" ({unit})" if unit else "")
+    y = f"{measure.label} against {shortened(gains[0].against)}" + (f" ({unit})" if unit else "")
     with drawing("scaling-gain", x=_size_label(analysis), y=y) as axes:
         axes.axhline(0.0, color=GREY, linewidth=0.8)
         for gain in gains:
@@ -152,7 +175,7 @@ def _gains(analysis: Analysis, gains: Sequence[Gain]) -> Plot:
             _runs(axes, gain.sizes, seeds, look)
             axes.plot(gain.sizes, [factor * one.change for one in gain.effects], **look)
             values += [value for one in seeds for value in one]
-        size_axis(axes, {size for gain in gains for size in gain.sizes})
+        size_axis(axes, _ticks(analysis, [size for gain in gains for size in gain.sizes]))
         value_axis(axes, values)
         legend(axes, _named({gain.curve: looks[gain.curve] for gain in gains}))
         title = f"{listed([gain.curve for gain in gains])} compared with {gains[0].against}"
@@ -168,7 +191,7 @@ def _misses(analysis: Analysis, laws: Mapping[str, Scaling]) -> Plot:
             sample = sample_of(law.fitted)
             axes.plot(sample.sizes, shares := 100 * residuals(sample, sample.law()), **looks[curve])
             values += shares.tolist()
-        size_axis(axes, {run.size for law in laws.values() for run in law.fitted})
+        size_axis(axes, _ticks(analysis, [run.size for law in laws.values() for run in law.fitted]))
         value_axis(axes, values)
         legend(axes, [(curve, look) for curve, look in _named(looks) if curve in laws])
         return finished(axes, name, title="The errors of the law")
@@ -185,7 +208,7 @@ def _excess(analysis: Analysis, laws: Mapping[str, Scaling]) -> Plot:
             excess = [run.loss - law.floor for run in above]
             axes.plot([run.size for run in above], excess, **looks[curve] | {"linestyle": ""})
             values += excess
-        size_axis(axes, {run.size for law in laws.values() for run in law.fitted})
+        size_axis(axes, _ticks(analysis, [run.size for law in laws.values() for run in law.fitted]))
         value_axis(axes, values, log=True)
         legend(axes, [(curve, look) for curve, look in _named(looks) if curve in laws])
         return finished(axes, name, title=y, marks="dot: a run; line: the law")

@@ -188,17 +188,30 @@ def gain_sentence(gain: Gain, measure: Measure, *, size: str, as_gap: bool = Fal
         opening = f"One seed cannot say whether the {subject} grows with the {axis}"
     elif as_gap and not verdict:
         opening = f"These runs cannot tell whether the {subject} grows or shrinks with the {axis}"
-    first, last = (
-        f"{change_words(one, measure.unit, sign=1 if one.change > 0 else -1)} "
-        f"{'higher' if one.change > 0 else 'lower'}"
-        if one.change
-        else "the same"
-        for one in (ends if as_gap else (replace(end, interval=None) for end in ends))
-    )
+    first, last = (_side(one if as_gap else replace(one, interval=None), measure) for one in ends)
     return (
         f"{opening}: {whose} {measure.label} is {first} with {counted(gain.sizes[0], size)} and "
-        f"{last} with {gain.sizes[-1]:,.0f}, and {trend}."
+        f"{last} with {gain.sizes[-1]:,.0f}, and {trend}.{_turn(gain, measure) * as_gap}"
     )
+
+
+def _side(effect: Effect, measure: Measure) -> str:
+    if not effect.change:
+        return "the same"
+    sign, side = (1, "higher") if effect.change > 0 else (-1, "lower")
+    return f"{change_words(effect, measure.unit, sign=sign)} {side}"
+
+
+def _turn(gain: Gain, measure: Measure) -> str:
+    """A sentence if the gap at a size in between clearly lies beyond those at both ends."""
+    ends = [end for one in (gain.effects[0], gain.effects[-1]) for end in one.interval or ()]
+    turns = [
+        (max(min(ends) - one.interval[1], one.interval[0] - max(ends)), size, _side(one, measure))
+        for size, one in zip(gain.sizes, gain.effects, strict=True)
+        if ends and one.interval
+    ]
+    beyond, size, side = max(turns, default=(0, 0, ""))
+    return f" The gap turns in between, at {side} with {size:,.0f}." * (beyond > 0)
 
 
 def leading_pair(

@@ -103,6 +103,9 @@ class SweepEntry:
     by: tuple[str, ...] | None = None
     """Factors for which each value gets its own sweep, with the other factors at their baseline;
     null means all factors."""
+    without: tuple[str, ...] = field(default=(), metadata={"omit_default": True})
+    """Factors whose keys the sweep leaves out, so that all their values share it, whichever they
+    are."""
     prediction: bool = False
     """Score a VAE by the mean MSE of reconstructed and predicted frames, instead of PSNR."""
 

@@ -494,7 +494,8 @@ def _check_answer(study: DeclaredStudy) -> None:
             if cells.count(cell) > 1:
                 raise ConfigError(f"curves: {cell!r} is listed twice; put it on one curve")
     if answer.kind == "scaling":
-        known(answer.x, (*DATA, *costs), "size")
+        counted = {"parameters"} & study.factors.keys()  # rows of other networks record them
+        known(answer.x, (*DATA, *costs, *counted), "size")
         varying = [f for f in study.factors if len({arm[f] for arm in study.arms}) > 1]
         sizes = [factor for factor in varying if factor != answer.by]
         if len(sizes) > 1:

@@ -14,7 +14,7 @@ from typing import Any
 from pvvae.errors import ConfigError
 from pvvae.run.data_seen import value_at
 from pvvae.study.outcomes import Arm, arm_name
-from pvvae.study.spec.entries import RATE_OF, Sets, StageEntry, SweepEntry, references
+from pvvae.study.spec.entries import RATE_OF, Sets, StageEntry, SweepEntry, known, references
 from pvvae.study.spec.study import DeclaredStudy, labelled
 
 # --- Other lengths
@@ -172,7 +172,9 @@ def swept_arm(study: DeclaredStudy, arm: Arm, stage: str) -> Arm | None:
             f"row {arm_name(arm)!r}, stage {stage!r}: takes the rate of {arm_name(source)!r}, "
             f"which sets {RATE_OF} itself; name a row that is swept"
         )
-    return source
+    for factor in entry.without:
+        known(factor, study.factors, f"factor in stages.{stage}.sweep.without")
+    return {factor: label for factor, label in source.items() if factor not in entry.without}
 
 
 def grid(entry: SweepEntry, plain: Mapping[str, Any]) -> list[float]:

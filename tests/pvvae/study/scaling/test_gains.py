@@ -76,6 +76,11 @@ def test_the_answer_says_what_the_gap_does(ratios, words):
     assert first.count("95% interval") == 3
 
 
+def test_a_gap_that_turns_between_the_ends_is_not_hidden():
+    first = analyse(design(), trained(design(), {"mine": (0.9, 1.1, 1.2, 0.9)})).opening[0]
+    assert "The gap turns in between, at 20" in first and first.endswith("higher with 128.")
+
+
 @pytest.mark.parametrize(
     ("seeds", "words"),
     [((0, 1, 2), "These runs cannot tell whether"), ((0,), "One seed cannot say whether")],
