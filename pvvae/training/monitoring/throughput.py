@@ -1,13 +1,12 @@
 """The speed, memory use and FLOPs of training."""
 
-import resource
 import time
 from collections import Counter
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
-from pathlib import Path
 from typing import NamedTuple
 
+import psutil
 import torch
 
 from pvvae import distributed
@@ -17,8 +16,6 @@ from pvvae.training.monitoring.gpus import DEVICES, VARIANT_WORDS
 
 # --- Time and memory
 
-_STATM = Path("/proc/self/statm")
-_PAGE = resource.getpagesize()
 _GIB = 2**30
 
 
@@ -127,17 +124,9 @@ def memory() -> dict[str, float]:
         held = torch.cuda.max_memory_allocated()
         torch.cuda.reset_peak_memory_stats()
     else:
-        held = _resident()
+        held = psutil.Process().memory_info().rss
     most = max(int(str(part)) for part in distributed.gather_objects(held))
     return {"memory_gib": most / _GIB}
-
-
-def _resident() -> int:
-    """This process's resident memory in bytes; on macOS, which has no /proc, its peak instead."""
-    try:
-        return int(_STATM.read_text().split()[1]) * _PAGE
-    except FileNotFoundError:
-        return resource.getrusage(resource.RUSAGE_SELF).ru_maxrss
 
 
 # --- Counting FLOPs

@@ -1,6 +1,5 @@
 import pytest
 
-from pvvae.training.monitoring import throughput
 from pvvae.training.monitoring.throughput import Wait, memory, pace
 
 
@@ -36,8 +35,3 @@ def test_what_was_waited_is_taken_once():
 
 def test_a_process_with_torch_in_it_holds_some_memory():
     assert 0.05 < memory()["memory_gib"] < 1000.0
-
-
-def test_a_system_without_proc_tells_of_memory_too(monkeypatch, tmp_path):
-    monkeypatch.setattr(throughput, "_STATM", tmp_path / "statm")
-    assert memory()["memory_gib"] > 0.0
