@@ -30,8 +30,8 @@ from pvvae.accelerator import (
 )
 from pvvae.allocation import refuse_copies
 from pvvae.config import read_overrides
-from pvvae.config.codec import find_config
 from pvvae.config.deepspeed_file import add_deepspeed_options, with_deepspeed_option
+from pvvae.config.sources import find_config
 from pvvae.errors import ConfigError, Terminated, memory_line, one_line, system_line
 from pvvae.outages import OUTAGE, OutageError, naming_outages
 

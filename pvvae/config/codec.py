@@ -13,7 +13,6 @@ from typing import Annotated, Any, Union, get_args, get_origin
 
 from arch import ranges, registry
 from pvvae.config.overrides import merge
-from pvvae.config.sources import find_config as find_config
 from pvvae.errors import ConfigError, one_line, quoted, said_of, shown
 
 # --- Decoding and encoding
