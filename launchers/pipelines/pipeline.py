@@ -37,7 +37,7 @@ from launchers.jobs.graph import Graph, Job, jobs_of, stage_job
 from launchers.jobs.runner import Runner
 from launchers.pipelines.annotations import skipping_unreadable, take_skip_unreadable
 from launchers.pipelines.states import clear_outdated, lacking, with_states
-from launchers.recipe import Recipe, Stage, apply_recipe, ends, recipe_name, with_keys
+from launchers.recipe import Stage, apply_recipe, ends, recipe_name, with_keys
 from launchers.recipe.keys import ALL_KEYS, Rule, resolve
 from launchers.recipe.overfit import JUDGE, overfit_recipe
 from launchers.recipe.sizes import MOST_GPUS, Size
@@ -47,7 +47,7 @@ from pvvae import config as codec
 from pvvae.config.layers import Change, file_change, overrulings, typed_changes
 from pvvae.config.overrides import dotted, write_override
 from pvvae.config.sources import ConfigFile, config_files
-from pvvae.errors import ConfigError, one_line
+from pvvae.errors import ConfigError, one_line, prefixed
 from pvvae.files import write_json
 from pvvae.launch import exported
 from pvvae.run import signals
@@ -88,42 +88,21 @@ CONTROLLED = ("reconstruction_scores", "generation_scores")
 """Scores that get a control at step 0, since the paper has no figures for other data or sizes."""
 
 
-@dataclass(frozen=True, kw_only=True)
-class Adapted:
-    """The paper's pipeline after the user's variables and overrides have been applied."""
+def _adapted(
+    pipeline: Pipeline, words: Sequence[str], *, slurm: Mapping[str, Any], on_slurm: bool
+) -> Pipeline:
+    """A pipeline of the paper's stages, under the user's variables and keys.
 
-    commands: list[Command]
-    folder: Path
-    variables: Mapping[str, str]
-    recipe: Recipe
-    result: str | None = None
-    """The page to look at in the end, if it differs from the pipeline's own."""
-
-
-def with_words(
-    commands: Sequence[Command], words: Sequence[str], *, variables: Sequence[str]
-) -> list[Command]:
-    """Apply ``key.path=value`` overrides to any pipeline. ``variables`` only improve error hints.
-
-    Raises:
-        ConfigError: for a key that no stage has, or a value that one refuses.
-    """
-    keys = codec.read_overrides(words)
-    return _commands(commands, with_keys(_stages(commands), keys, variables=variables))
-
-
-def adapt(
-    commands: Sequence[Command],
-    words: Sequence[str],
-    *,
-    folder: Path,
-    has_gpus: Callable[[Size], bool],
-) -> Adapted:
-    """Apply variables and overrides to the paper's commands, whose runs are in ``folder``.
+    The options in ``slurm`` win over those of a size.
 
     Raises:
         ConfigError: for a wrong variable, key or value.
     """
+    import torch  # which most pipelines begin without
+
+    from launchers.slurm.resources import asks_for_gpus, over_defaults
+
+    commands, folder, options = pipeline.commands, pipeline.folder, pipeline.slurm
     given, keys = split_words(words, also=[FOLDER, *ends.given_models(words)])
     chosen = {name: value for name, value in given.items() if name != FOLDER}
     variables = read_variables(chosen, keys)
@@ -143,7 +122,8 @@ def adapt(
     stages = resolve(stages, [Rule("design", f"the folder {target}", move, ALL_KEYS)])
     stages, skipped = ends.from_model(stages, chosen, keys)
     if size.overfit:
-        recipe = overfit_recipe(stages, variables, folder=target, has_gpus=has_gpus(size))
+        has_gpus = asks_for_gpus({**size.slurm, **slurm}) if on_slurm else torch.cuda.is_available()
+        recipe = overfit_recipe(stages, variables, folder=target, has_gpus=has_gpus)
         pick, last = (StageCommand(config=recipe.stages[end].config) for end in (0, -1))
         commands = [pick, *commands, last]
     else:
@@ -154,12 +134,22 @@ def adapt(
         else command
         for command in _commands(commands, recipe.stages, without=skipped)
     ]
-    return Adapted(
+    if "size" in given:
+        kept = {name: value for name, value in options.items() if name not in RESOURCES}
+        options = over_defaults(kept | recipe.slurm, slurm)
+    elif MOST_GPUS in recipe.slurm:
+        options = codec.merge({MOST_GPUS: recipe.slurm[MOST_GPUS]}, options)
+    verdict = str(target / JUDGE / "index.html")
+    return replace(
+        pipeline,
         commands=[*map(read_command, recipe.preparations), *rest],
         folder=target,
-        variables=given,
-        recipe=recipe,
-        result=str(target / JUDGE / "index.html") if size.overfit else None,
+        result=verdict if size.overfit else moved(pipeline.result, folder, target),
+        slurm=options,
+        variables={**pipeline.variables, **given},
+        gpu=recipe.gpu,
+        notes=tuple(recipe.notes),
+        problems=tuple(recipe.problems),
     )
 
 
@@ -276,8 +266,6 @@ class Pipeline(Graph):
     commands: list[Command]
     result: str
     """The path of the pipeline's main output, such as its report page."""
-    without_box: str | None = None
-    """Fallback pipeline if the bundled weights are missing; None if this one needs none."""
     variables: Mapping[str, str] = field(default_factory=dict)
     notes: tuple[str, ...] = ()
     """Messages for the user about settings that were changed to suit the data."""
@@ -452,6 +440,8 @@ class InOrder(Runner[int]):
 
 # --- Reading a pipeline's file
 
+AS_BEGUN = "the release that began it"
+
 
 def read_pipeline(path: Path, overrides: Sequence[str] = (), *, on_slurm: bool = False) -> Pipeline:
     """Read a pipeline from its YAML file, and apply the command-line overrides.
@@ -481,25 +471,38 @@ def read_pipeline(path: Path, overrides: Sequence[str] = (), *, on_slurm: bool =
         return [*words, *begun.former_values(_overrulings(read(*words)), release)]
 
     words = begun.as_begun(overrides, releases, words_of, lambda words: _runs_kept(read(*words)))
-    then, said = read(*words), list(words)
-    commands = [_with_former_defaults(one, said) for one in then.commands]
-    notes = [begun.note(then.folder, overrides, said)] if said != list(overrides) else []
-    return replace(then, commands=commands, notes=(*then.notes, *notes))
+    said = list(words)
 
-
-def _with_former_defaults(command: Command, said: list[str]) -> Command:
-    """A stage with the defaults of an earlier release. Those of a new run are added to ``said``."""
-    if not isinstance(command, StageCommand):
-        return command
-    with suppress(ConfigError):  # its job reports a config that cannot be read
-        sets = program.former_blocks(command.config, command.sets)
-        plain = program.resolved(replace(command, sets={**command.sets, **sets}).load())
+    def former(stage: StageCommand) -> dict[str, Any]:
+        sets = program.former_blocks(stage.config, stage.sets)
+        plain = program.resolved(replace(stage, sets={**stage.sets, **sets}).load())
         sets |= averaging_from_start(plain, run := Path(plain["run"]))
         if not is_begun(run):
-            said += [write_override(f"{run.name}.{key}", value) for key, value in sets.items()]
-        changes = (*command.changes, Change("derived", "the release that began it", sets))
-        return replace(command, sets={**command.sets, **sets}, changes=changes)
-    return command
+            said.extend(write_override(f"{run.name}.{key}", value) for key, value in sets.items())
+        return sets
+
+    then = _with_derived(read(*words), AS_BEGUN, former)
+    notes = [begun.note(then.folder, overrides, said)] if said != list(overrides) else []
+    return replace(then, notes=(*then.notes, *notes))
+
+
+def _with_derived(
+    pipeline: Pipeline, source: str, sets_of: Callable[[StageCommand], Mapping[str, Any]]
+) -> Pipeline:
+    """The pipeline with further overrides for each of its stages."""
+
+    def changed(command: Command) -> Command:
+        with suppress(ConfigError):  # its job reports a config that cannot be read
+            if isinstance(command, StageCommand) and (sets := sets_of(command)):
+                changes = (*command.changes, Change("derived", source, sets))
+                return replace(command, sets={**command.sets, **sets}, changes=changes)
+        return command
+
+    return replace(pipeline, commands=list(map(changed, pipeline.commands)))
+
+
+def _stated(stage: StageCommand) -> dict[str, Any]:
+    return codec.apply_values(codec.read_yaml(stage.config), stage.sets)
 
 
 def _begun_runs(pipeline: Pipeline) -> Iterator[Path]:
@@ -514,7 +517,7 @@ def _overrulings(pipeline: Pipeline) -> Iterator[Change]:
     for stage in (one for one in pipeline.commands if isinstance(one, StageCommand)):
         with suppress(ConfigError):
             # Without a size, a stage chooses its optimizer's rate when it starts.
-            plain = codec.apply_values(codec.read_yaml(stage.config), stage.sets)
+            plain = _stated(stage)
             typed = [*program.changes_in(stage.config), *typed_changes(stage.sets)]
             rate = program.own_rate(plain, stage.config, typed)[0]
             name = Path(str(plain.get("run"))).name
@@ -543,10 +546,8 @@ def _read(path: Path, overrides: Sequence[str], *, on_slurm: bool) -> Pipeline:
     others = [word for word in words if word not in own]
     data = codec.apply_overrides(data, own)
     del data["plugins"]
-    try:
+    with prefixed(str(path)):
         file = codec.decode(PipelineFile, data)
-    except ConfigError as error:
-        raise ConfigError(f"{path}: {error}") from None
     try:
         lines = [shlex.split(line) for line in file.commands]
     except ValueError as error:
@@ -567,20 +568,24 @@ def _read(path: Path, overrides: Sequence[str], *, on_slurm: bool) -> Pipeline:
         folder=Path(file.folder),
         result=file.result,
         slurm=file.slurm,
-        without_box=file.without_box,
         variables=variables,
     )
     if file.sized:
         others = [*_recipe_words(variables, file.commands, typed=overrides), *others]
     if file.deepspeed_config:
         others.insert(0, write_override("deepspeed_config", file.deepspeed_config))
-    if others:
+    if others and file.sized:
         stated = codec.apply_overrides({"slurm": {}}, own)["slurm"]
-        if file.sized and any(word.startswith("size=") for word in others):
+        if any(word.startswith("size=") for word in others):
             mine = [one.data.get("slurm") or {} for one in files if one.author == "user"]
             stated = {key: value for slurm in mine for key, value in slurm.items()} | stated
-        pipeline = _adapted(pipeline, others, sized=file.sized, slurm=stated, on_slurm=on_slurm)
-    pipeline = _scoring_as_begun(pipeline)
+        pipeline = _adapted(pipeline, others, slurm=stated, on_slurm=on_slurm)
+    elif others:
+        keys = codec.read_overrides(others)
+        stages = with_keys(_stages(pipeline.commands), keys, variables=[*variables])
+        pipeline = replace(pipeline, commands=_commands(pipeline.commands, stages))
+    if any(map(has_former_defaults, _begun_runs(pipeline))):
+        pipeline = _with_derived(pipeline, AS_BEGUN, _unstated_defaults)
     if file.until is not None:
         pipeline = _until(pipeline, file.until)
     if skips:
@@ -589,21 +594,10 @@ def _read(path: Path, overrides: Sequence[str], *, on_slurm: bool) -> Pipeline:
     return _tuned(pipeline) if file.tune else pipeline
 
 
-def _scoring_as_begun(pipeline: Pipeline) -> Pipeline:
-    """Give every stage :func:`former_defaults`, if any has begun with them."""
-    if not any(map(has_former_defaults, _begun_runs(pipeline))):
-        return pipeline
-
-    def kept(command: Command) -> Command:
-        with suppress(ConfigError):  # its job reports a config that cannot be read
-            if isinstance(command, StageCommand):
-                plain = codec.apply_values(codec.read_yaml(command.config), command.sets)
-                former = former_defaults(plain.get("stage"))
-                unstated = {key: value for key, value in former.items() if key not in plain}
-                return replace(command, sets={**command.sets, **unstated})
-        return command
-
-    return replace(pipeline, commands=list(map(kept, pipeline.commands)))
+def _unstated_defaults(stage: StageCommand) -> dict[str, Any]:
+    """Those of :func:`former_defaults` for which a stage has no value of its own."""
+    plain = _stated(stage)
+    return {key: v for key, v in former_defaults(plain.get("stage")).items() if key not in plain}
 
 
 def _recipe_words(
@@ -631,53 +625,10 @@ def _from_file(command: Command, file: ConfigFile) -> Command:
 def _tuned(pipeline: Pipeline) -> Pipeline:
     from launchers.tuning.choice import tuning_sets  # with torch
 
-    def tuned(command: Command) -> Command:
-        if not isinstance(command, StageCommand):
-            return command
-        stage = str(codec.apply_values(codec.read_yaml(command.config), command.sets).get("stage"))
-        more = tuning_sets(stage, [command.sets], folder=pipeline.folder)
-        return replace(command, sets={**command.sets, **more})
+    def fastest(stage: StageCommand) -> Mapping[str, Any]:
+        return tuning_sets(str(_stated(stage).get("stage")), [stage.sets], folder=pipeline.folder)
 
-    return replace(pipeline, commands=list(map(tuned, pipeline.commands)))
-
-
-def _adapted(
-    pipeline: Pipeline,
-    words: Sequence[str],
-    *,
-    sized: bool,
-    slurm: Mapping[str, Any],
-    on_slurm: bool,
-) -> Pipeline:
-    """The pipeline with the user's ``words``; the options in ``slurm`` win over those of a size."""
-    import torch  # which most pipelines begin without
-
-    from launchers.slurm.resources import asks_for_gpus, over_defaults
-
-    def has_gpus(size: Size) -> bool:
-        return asks_for_gpus({**size.slurm, **slurm}) if on_slurm else torch.cuda.is_available()
-
-    if not sized:
-        commands = with_words(pipeline.commands, words, variables=[*pipeline.variables])
-        return replace(pipeline, commands=commands)
-    found = adapt(pipeline.commands, words, folder=pipeline.folder, has_gpus=has_gpus)
-    options, recipe = pipeline.slurm, found.recipe
-    if "size" in found.variables:
-        kept = {name: value for name, value in options.items() if name not in RESOURCES}
-        options = over_defaults(kept | recipe.slurm, slurm)
-    elif MOST_GPUS in recipe.slurm:
-        options = codec.merge({MOST_GPUS: recipe.slurm[MOST_GPUS]}, options)
-    return replace(
-        pipeline,
-        commands=found.commands,
-        folder=found.folder,
-        result=found.result or moved(pipeline.result, pipeline.folder, found.folder),
-        slurm=options,
-        variables={**pipeline.variables, **found.variables},
-        gpu=recipe.gpu,
-        notes=tuple(recipe.notes),
-        problems=tuple(recipe.problems),
-    )
+    return _with_derived(pipeline, "tune=true", fastest)
 
 
 def _variables(path: Path, values: Mapping[str, str | None]) -> dict[str, str]:

@@ -1,5 +1,6 @@
 """What an earlier release began goes on with its runs, and with the values that it began with."""
 
+import json
 from pathlib import Path
 
 import pytest
@@ -14,6 +15,7 @@ from stages import program
 from tests.launchers.recipe.conftest import configs_of, paper
 from tests.launchers.recipe.own_files import PREDICTION, begin, edit, file, latte
 
+FORMER = {"score_on": "all", "psnr_frames": "all", "tile": None}
 PIPELINE = "{folder: p, result: p, commands: [pvvae train first.yaml, pvvae train second.yaml]}"
 
 
@@ -44,6 +46,16 @@ def test_a_stage_that_has_not_started_keeps_its_rate():
     then = stopped_before_latte(*words, "latte.optimizer.lr=0.001")  # as 0.8.0 resolved these words
     assert configs_of(paper(*words)) == then
     assert configs_of(paper(*words, "folder=new"))["latte"].optimizer.lr == 0.004
+
+
+@pytest.mark.parametrize("words", [(), ("until=latte",)])
+def test_a_stage_that_has_not_started_validates_on_the_clips_of_the_earlier_release(words):
+    stopped_before_latte("size=tiny")
+    for path in Path("runs").glob("*/*/config.yaml"):
+        plain = read_config_file(path)
+        write_text(path, json.dumps({k: v for k, v in plain.items() if k not in FORMER}))
+    latte = configs_of(paper("size=tiny", *words))["latte"]
+    assert {key: getattr(latte, key) for key in FORMER} == FORMER
 
 
 def test_a_typed_key_reaches_a_stage_that_has_not_started():
