@@ -243,7 +243,8 @@ class Backbone(Shareable, ABC):
     """Every parameter of the backbone belongs to either ``encoder`` or ``decoder``."""
     head: nn.Module
     """The decoder's last layer. It must be linear in its parameters, and in training mode its
-    output must *be* the reconstruction: the adaptive GAN weight differentiates only this layer."""
+    output must *be* the reconstruction: the adaptive GAN weight differentiates only this layer. A
+    network without such a layer leaves it out."""
     starts_from_data: bool = False
     """Whether a run without ``init`` is initialised with :meth:`fitted_weights`."""
     attends_globally: bool = False
@@ -329,6 +330,15 @@ class Backbone(Shareable, ABC):
             observed: (B,) number of leading groups that the encoder may use; None means all. Their
                 latents must not depend on later groups, whose latents are undefined.
         """
+
+    def encode_each(self, x: Tensor, observed: Tensor) -> Posterior:
+        """:meth:`encode` for an encoder that is not causal: it gets each clip's observed frames."""
+        groups, moments = self.latent_frames(x.shape[2]), []
+        for clip, seen in zip(x[:, None], observed.tolist(), strict=True):
+            one = self.encode(clip[:, :, : 1 + (seen - 1) * self.stride.time])
+            both = torch.cat([one.mean, one.logvar], dim=1)
+            moments.append(nn.functional.pad(both, (0, 0, 0, 0, 0, groups - seen)))
+        return Posterior(*torch.cat(moments).chunk(2, dim=1))
 
     @abstractmethod
     def decode(self, z: Tensor) -> Tensor:

@@ -20,6 +20,7 @@ FOR_USERS = {
     "decode_packed": "the way back from `ViT.encode_packed`",
     "do_GET": "http.server calls it",
     "do_HEAD": "http.server calls it",
+    "encode_each": "docs/api.md: for backbones that are not causal",
     "endpoint_errors": "docs/analysis.md: probes of one's own",
     "persistent_load": "pickle calls it",
     "first_queries": "docs/analysis.md: probes of one's own",

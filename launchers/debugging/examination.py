@@ -27,6 +27,7 @@ from pvvae.run.progress import progress
 from pvvae.training.recovery import state_before
 from pvvae.vae.config import VAETrainingConfig
 from pvvae.vae.trainer import VAETrainer
+from stages import program
 
 TIMED_PASSES = 3
 WARMUP = 10
@@ -58,7 +59,7 @@ def debug(
     Raises:
         ConfigError: for a config that trains nothing, or that a run would refuse.
     """
-    stated = command.load()
+    stated = command.load() if step else program.load(command.config, command.overrides)[1]
     if not isinstance(stated, VAETrainingConfig | DenoiserTrainingConfig):
         raise ConfigError(f"{command.config}: trains no VAE or denoiser; name a config that does")
     if step is not None and step > stated.steps:

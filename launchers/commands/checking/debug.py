@@ -58,16 +58,23 @@ def add(commands: Commands) -> None:
 
 
 def _debug(arguments: argparse.Namespace) -> int:
+    from contextlib import nullcontext
     from tempfile import TemporaryDirectory
 
     from launchers.debugging.examination import debug
+    from pvvae.run.folder import is_run
+    from pvvae.run.own_code import running
 
     options = {name: vars(arguments)[name] for name in ("step", "overfit", "depth")}
     with TemporaryDirectory(prefix="pvvae_debug_") as folder:
         command, commands = _chosen_stage(
             arguments.config, arguments.overrides, stage=arguments.stage, folder=Path(folder)
         )
-        problems = debug(command, commands, folder=Path(folder), **options)
+        # Only a run's own step or config is about the code that the run began with.
+        is_of_run = arguments.step or is_run(command.config.parent)
+        with running(command.config, command.sets) if is_of_run else nullcontext("") as note:
+            print(note, end="\n" * bool(note))
+            problems = debug(command, commands, folder=Path(folder), **options)
     count = len(problems)
     print(f"\nFound {count or 'no'} problem{'s' * (count != 1)}.")
     return int(count > 0)
