@@ -1,18 +1,20 @@
 """Reading run folders: config, progress, metrics. Imports nothing heavy."""
 
+import hashlib
 import json
 import os
 import re
-from collections.abc import Callable, Mapping
-from contextlib import suppress
-from dataclasses import dataclass
+from collections import Counter
+from collections.abc import Callable, Iterator, Mapping
+from contextlib import contextmanager, suppress
+from dataclasses import asdict, dataclass, field
 from pathlib import Path
-from typing import Any
+from typing import Any, BinaryIO
 
 from pvvae.config.reading import expected_form, parse_json, read_object, read_text, read_yaml_text
 from pvvae.errors import ConfigError, quoted
-from pvvae.files import find_below, is_file, is_folder, names_in
-from pvvae.outages import waited
+from pvvae.files import default_cache, find_below, is_file, is_folder, names_in, write_json
+from pvvae.outages import waited, waiting
 from pvvae.run.completeness import CHECKPOINT, FINISHED, lost_file
 from pvvae.run.declarations import read_provenance
 from pvvae.run.fingerprints import INPUTS
@@ -122,6 +124,7 @@ def read_config(folder: Path, *, as_written: bool = False) -> dict[str, Any]:
     return undivided(data) if as_written else upgraded("run_config", data)
 
 
+@waiting
 def read_metrics(folder: Path, kind: str | None = None) -> list[dict[str, Any]]:
     """Lines of metrics.jsonl, of one kind or all; none if there is no such file.
 
@@ -130,19 +133,33 @@ def read_metrics(folder: Path, kind: str | None = None) -> list[dict[str, Any]]:
     Raises:
         ConfigError: for any other malformed line; the message has its number.
     """
+    return [line for line in metrics_lines(folder) if kind in (None, line["kind"])]
+
+
+def metrics_lines(folder: Path) -> Iterator[dict[str, Any]]:
+    """Yield all lines of :func:`read_metrics`, without holding them. No outage is waited for."""
     path = folder / "metrics.jsonl"
     if not is_file(path):
-        return []
-    texts = read_text(path).split("\n")
-    lines = [
-        parse_metrics(text, f"{path}:{n}") for n, text in enumerate(texts[:-1], 1) if text.strip()
-    ]
-    with suppress(ConfigError):
-        lines.append(parse_metrics(texts[-1], str(path)))
-    return [line for line in lines if kind in (None, line["kind"])]
+        return
+    with _opened(path) as file:
+        for number, text in enumerate(file, 1):
+            if not text.endswith(b"\n"):
+                with suppress(ConfigError):
+                    yield parse_metrics(text, str(path))
+            elif not text.isspace():
+                yield parse_metrics(text, f"{path}:{number}")
 
 
-def parse_metrics(text: str, where: str) -> dict[str, Any]:
+@contextmanager
+def _opened(path: Path) -> Iterator[BinaryIO]:
+    try:
+        with path.open("rb", buffering=2**20) as file:
+            yield file
+    except OSError as error:
+        raise ConfigError(f"{path}: cannot be read: {error.strerror}") from None
+
+
+def parse_metrics(text: str | bytes, where: str) -> dict[str, Any]:
     """Parse and validate one line of metrics.jsonl.
 
     Raises:
@@ -228,9 +245,53 @@ def _may_be_run(folder: Path) -> bool:
 
 # --- Summaries of the metrics
 
-KIND = re.compile(r'^\{.*?"kind": "(\w+)".*\}$')
-"""Matches a complete line of metrics.jsonl, and captures its kind."""
-COUNTED = ("skipped", "spikes")
+KIND = re.compile(rb'\{.*?"kind": "(\w+)"')
+"""Captures the kind of a line of metrics.jsonl."""
+TRAIN, CALM = b'"kind": "train"', b'"skipped": 0, "spikes": 0,'
+"""What nearly all lines have. Those that do need no closer look."""
+COUNTED = re.compile(rb'"(skipped|spikes)": (\d+)')
+LONG_LOG = 2**22
+"""Bytes from which the scan of a log is cached. Ours: reading as many takes ten milliseconds."""
+ENDS = 2**12
+"""Bytes at each end of what was scanned, by which a log is recognised again."""
+
+
+@dataclass(kw_only=True)
+class _Scan:
+    """What the whole lines within the first ``size`` bytes of a log say."""
+
+    size: int = 0
+    ends: str = ""
+    last: dict[str, int] = field(default_factory=dict)
+    """Where the last line of each kind begins."""
+    counts: dict[str, int] = field(default_factory=dict)
+
+    def go_on(self, file: BinaryIO) -> bool:
+        """Add the further lines of the log; False if one of them was not understood."""
+        at, last, counts = file.seek(self.size), self.last, Counter(self.counts)
+        is_understood = True
+        for text in file:
+            is_whole = text.endswith(b"}\n") and text.startswith(b"{")
+            if is_whole and TRAIN in text and CALM in text:
+                last["train"] = at
+            elif is_whole and (found := KIND.match(text)):
+                last[kind := found[1].decode()] = at
+                counts["rolled back"] += kind == "rollback"
+                for name, count in COUNTED.findall(text):
+                    counts[name.decode()] += int(count)
+            elif not text.endswith(b"\n"):
+                break
+            elif not text.isspace():
+                is_understood = False
+            at += len(text)
+        self.size, self.ends, self.counts = at, _ends(file, at), dict(counts)
+        return is_understood
+
+
+def _ends(file: BinaryIO, size: int) -> str:
+    places = (0, max(size - ENDS, 0))
+    parts = (os.pread(file.fileno(), min(size, ENDS), place) for place in places)
+    return hashlib.sha256(b"".join(parts)).hexdigest()
 
 
 @dataclass(frozen=True)
@@ -255,24 +316,31 @@ class NewestMetrics:
             ConfigError: for a malformed line.
         """
         path = folder / "metrics.jsonl"
-        if not path.exists():
-            return cls({}, {})
-        text = read_text(path)
-        *whole, _ = text.split("\n")
-        rows = [(KIND.match(row), number) for number, row in enumerate(whole) if row]
-        if not all(match for match, _ in rows):
-            read_metrics(folder)  # says which line is damaged
-        last = {match[1]: number for match, number in rows if match}
-        newest = sorted(last.items(), key=lambda item: item[1])
-        lines = {kind: parse_metrics(whole[n], f"{path}:{n + 1}") for kind, n in newest}
-        counts = {name: sum(map(int, re.findall(rf'"{name}": (\d+)', text))) for name in COUNTED}
-        rollbacks = sum(match[1] == "rollback" for match, _ in rows if match)
-        trouble = {
-            "skipped": counts["skipped"],
-            "rolled back": rollbacks,
-            "spikes": counts["spikes"],
-        }
-        return cls(lines, {name: count for name, count in trouble.items() if count})
+        return waited(lambda: cls._of_log(path), path) if is_file(path) else cls({}, {})
+
+    @classmethod
+    def _of_log(cls, path: Path) -> NewestMetrics:
+        name = hashlib.sha256(os.fsencode(path.resolve())).hexdigest()[:32]
+        note, scan, lines = default_cache() / "logs" / f"{name}.json", _Scan(), {}
+        with _opened(path) as file:
+            with suppress(ConfigError, TypeError):  # there is none, or it is damaged
+                known = _Scan(**read_object(note))
+                scan = known if known.ends == _ends(file, known.size) else scan
+            before = scan.size
+            if not scan.go_on(file):
+                read_metrics(path.parent, "")  # says which line is damaged
+            for kind, at in sorted(scan.last.items(), key=lambda item: item[1]):
+                file.seek(at)
+                try:
+                    lines[kind] = parse_metrics(file.readline(), str(path))
+                except ConfigError:
+                    read_metrics(path.parent, "")
+                    raise
+        if scan.size - before >= LONG_LOG:
+            with suppress(ConfigError):  # a cache that cannot be written only costs time
+                write_json(note, asdict(scan), shared=True)
+        names = ("skipped", "rolled back", "spikes")
+        return cls(lines, {name: count for name in names if (count := scan.counts.get(name))})
 
 
 def device_hours(folder: Path) -> dict[int, float]:
@@ -305,9 +373,10 @@ def training_seconds(folder: Path) -> dict[int, float]:
     return _added_up(folder, lambda times: 1.0)
 
 
+@waiting
 def _added_up(folder: Path, weight: Callable[[Mapping[str, Any]], float]) -> dict[int, float]:
     total, before = {0: 0.0}, 0
-    for line in read_metrics(folder):
+    for line in metrics_lines(folder):
         times = line.get("times", {})
         if (pace := times.get("seconds_per_step")) is not None:
             total[line["step"]] = total[before] + pace * (line["step"] - before) * weight(times)

@@ -10,8 +10,10 @@ from pathlib import Path
 from typing import Any, Literal
 
 import matplotlib as mpl
+import numpy as np
 from matplotlib import ticker
 from matplotlib.figure import Figure
+from numpy.typing import NDArray
 
 from pvvae.files import write_text
 from pvvae.metrics.results import FVD_FEATURES
@@ -74,6 +76,8 @@ def _short(value: float) -> float | None:
 
 SIZE = (3.1, 2.0)
 """The width and height of a plot in inches. Ours: four fit side by side on the page."""
+MOST_POINTS = 1_000
+"""The points to which a longer curve is thinned. Ours: four for each pixel of a plot."""
 FRAME = "frame (lines separate the groups)"
 Drawn = Literal["line", "points", "both", "floor", "real"]
 LEGEND = {"line": "line: training", "points": "dot: held out", "both": "dot: held out"}
@@ -250,6 +254,7 @@ def _plugin_panels(groups: Sequence[RunGroup], stage: str) -> list[Panel]:
     """A panel for each loss that a plugin of the objective logged."""
     records = [record for group in groups if (record := group.of(stage))]
     names = {name for record in records for line in record.metrics for name in line}
+    names |= {name for record in records for name in record.log.training}
     return [
         Panel(title=f"Loss: {name.removeprefix(TERM_PREFIX)}", name=name)
         for name in sorted(names)
@@ -267,8 +272,8 @@ def cost_plots(groups: Sequence[RunGroup], stage: str) -> list[tuple[str, str]]:
         series = [
             replace(one, x=[hours[int(step)] for step in one.x])
             for group in groups
-            if panel.costly and (hours := _hours(group, stage))
-            for one in _logged(group, stage, panel)
+            for one in (_logged(group, stage, panel) if panel.costly else ())
+            if (hours := _hours(group, stage))
         ]
         if series:
             name = f"{stage}-{panel.name}-hours"
@@ -283,21 +288,20 @@ def _hours(group: RunGroup, stage: str) -> dict[int, float]:
     """The GPU-hours up to each step; empty if any logged step was not timed."""
     record = group.of(stage)
     hours = record.device_hours if record else {}
-    steps = {line["step"] for line in record.metrics} if record else set()
-    return hours if steps <= hours.keys() else {}
+    return hours if record and record.log.steps <= hours.keys() else {}
 
 
 def _logged(group: RunGroup, stage: str, panel: Panel) -> list[Series]:
     """A panel's lines of one group; its floor comes first, so that it lies beneath."""
-    record = group.of(stage)
-    lines = record.metrics if record else []
-    if group.memorises:
-        lines = [line for line in lines if line["kind"] == "train"]
+    if (record := group.of(stage)) is None:
+        return []
+    lines = [] if group.memorises else record.metrics
     if panel.name in BY_FLOW and _points(lines, "held_out", "position_error"):
         return []
     if panel.name in SUPERSEDED and _points(lines, "held_out", SUPERSEDED[panel.name]):
         return []
-    found = {kind: _points(lines, kind, panel.name) for kind in ("train", "held_out")}
+    trained = np.reshape(record.log.training.get(panel.name, ()), (-1, 2))
+    found = {"train": _thinned(trained), "held_out": _points(lines, "held_out", panel.name)}
     drawn: dict[str, Drawn] = {"train": "line", "held_out": "points"}
     if not found["train"]:
         drawn["held_out"] = "both"
@@ -319,8 +323,19 @@ def _logged(group: RunGroup, stage: str, panel: Panel) -> list[Series]:
         )
         for kind, points in series
         if points
-        for steps, values in [zip(*points, strict=True)]
+        for steps, values in [zip(*_thinned(points), strict=True)]
     ]
+
+
+def _thinned(points: Sequence[tuple[int, float]] | NDArray[np.float64]) -> list[tuple[int, float]]:
+    """Pairs of step and value. Of many, the ends and each stretch's extremes keep every spike."""
+    if len(points) > MOST_POINTS:
+        points = np.asarray(points, float)
+        kept, values = {0, len(points) - 1}, points[:, 1]
+        for part in np.array_split(np.arange(len(points)), MOST_POINTS // 2 - 1):
+            kept.update(part[[values[part].argmin(), values[part].argmax()]].tolist())
+        points = points[sorted(kept)]
+    return [(int(step), float(value)) for step, value in points]
 
 
 def _points(lines: Sequence[dict[str, Any]], kind: str, name: str) -> list[tuple[int, float]]:

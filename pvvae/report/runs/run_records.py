@@ -2,9 +2,11 @@
 
 import os
 import re
+from array import array
+from collections import defaultdict
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from functools import cached_property
 from itertools import groupby
 from pathlib import Path
@@ -16,12 +18,55 @@ from pvvae.config.reading import expected_form, read_json, read_object
 from pvvae.errors import ConfigError, shown
 from pvvae.metrics.results import FILE, SHOWN_CLIPS_FILE
 from pvvae.metrics.score_catalog import plugin_labels
+from pvvae.outages import waiting
 from pvvae.report.tables.result_files import read_results
 from pvvae.run.completeness import lost_file
 from pvvae.run.declarations import interface_of, stage_order
-from pvvae.run.folder import device_hours, is_finished, read_config, read_metrics, runs_below
+from pvvae.run.folder import (
+    device_hours,
+    is_finished,
+    metrics_lines,
+    read_config,
+    runs_below,
+)
 from pvvae.run.interface import VAES, Output
 from pvvae.run.outdated import why_outdated
+
+# --- A run's log
+
+
+@dataclass(kw_only=True)
+class Log:
+    """What the report needs of metrics.jsonl. The many lines of training are kept as arrays."""
+
+    lines: list[dict[str, Any]] = field(default_factory=list)
+    """The lines of all other kinds."""
+    training: dict[str, array[float]] = field(default_factory=dict)
+    """For each number that training has logged, its steps and values in turn."""
+    steps: set[int] = field(default_factory=set)
+    seconds: float = 0.0
+    damage: str = ""
+
+
+@waiting
+def _read_log(folder: Path) -> Log:
+    training: dict[str, array[float]] = defaultdict(lambda: array("d"))
+    log, before = Log(), 0
+    for line in metrics_lines(folder):
+        step, times = line["step"], line.get("times", {})
+        log.steps.add(step)
+        if (pace := times.get("seconds_per_step")) is not None:
+            log.seconds, before = log.seconds + pace * (step - before), step
+        log.seconds += times.get("seconds") or 0.0
+        if line["kind"] != "train":
+            log.lines.append(line)
+            continue
+        for name, value in line.items():
+            if type(value) is float or type(value) is int:
+                training[name].fromlist([step, value])
+    log.training = dict(training)
+    return log
+
 
 # --- Detecting damaged run folders
 
@@ -38,19 +83,19 @@ BATCHES = ("source", "real", "generated")
 """Files with several clips each, of the stages pick_clips and evaluate_continuation."""
 
 
-def damage_of(folder: Path) -> str:
-    """The error message for a run's first malformed file; empty if all can be read."""
+def _checked_log(folder: Path) -> Log:
+    """A run's log, or else the error message for its first malformed file."""
     try:
         read_config(folder)
-        read_metrics(folder)
+        log = _read_log(folder)
         plugin_labels(folder, validation=True)
         _check_provenance(folder / "provenance.json")
         _check_labels(folder / "labels.json")
         _check_labels(folder / "prompts.json")
         _check_clips(folder / "clips")
     except ConfigError as error:
-        return str(error)
-    return ""
+        return Log(damage=str(error))
+    return log
 
 
 def _check_provenance(path: Path) -> None:
@@ -103,9 +148,14 @@ class RunRecord:
     """Path below the folder that is reported on."""
 
     @cached_property
+    def log(self) -> Log:
+        """Its log; empty if the run is damaged."""
+        return _checked_log(self.folder)
+
+    @property
     def damage(self) -> str:
         """What is wrong with its files, if anything. A damaged run has no config or results."""
-        return damage_of(self.folder)
+        return self.log.damage
 
     @cached_property
     def outdated(self) -> str:
@@ -122,10 +172,10 @@ class RunRecord:
         """The resolved config."""
         return {} if self.damage else read_config(self.folder)
 
-    @cached_property
+    @property
     def metrics(self) -> list[dict[str, Any]]:
-        """All lines of metrics.jsonl."""
-        return [] if self.damage else read_metrics(self.folder)
+        """The lines of metrics.jsonl, except those of training."""
+        return self.log.lines
 
     @cached_property
     def results(self) -> dict[str, Any]:
@@ -196,21 +246,14 @@ class RunRecord:
     @property
     def steps(self) -> int:
         """Steps taken, as far as they are logged; 0 for a stage that takes none."""
-        return max((int(line["step"]) for line in self.metrics), default=0)
+        return max(self.log.steps, default=0)
 
     @property
     def seconds(self) -> float:
         """Time in the training loop, as far as it is logged."""
-        total, before = 0.0, 0
-        for line in self.metrics:
-            times = line.get("times", {})
-            if "seconds_per_step" in times:
-                total += times["seconds_per_step"] * (line["step"] - before)
-                before = line["step"]
-            total += times.get("seconds", 0.0)
-        return total
+        return self.log.seconds
 
-    @property
+    @cached_property
     def device_hours(self) -> dict[int, float]:
         """Cumulative training hours by step, summed over processes, without evaluations."""
         return {} if self.damage else device_hours(self.folder)

@@ -193,9 +193,7 @@ def plots(groups: Sequence[RunGroup]) -> str:
     """Curves of the evaluation, then of every training stage, all groups overlaid."""
     legend = "".join(f"<span>{name(group)}</span>" for group in groups)
     parts = [_plot_row("Evaluation", curves.evaluation_plots(groups), legend)]
-    stages = {
-        r.stage for g in groups for r in g.records if any(x["kind"] == "train" for x in r.metrics)
-    }
+    stages = {r.stage for g in groups for r in g.records if r.log.training}
     for stage in sorted(stages, key=stage_order):
         note = f"{legend}<span>line: training</span>"
         note += "" if all(group.memorises for group in groups) else "<span>dot: held out</span>"

@@ -40,3 +40,18 @@ def test_a_damaged_line_anywhere_is_named(tmp_path: Path) -> None:
     write(tmp_path, "[1]\n", json.dumps(LINES[0]) + "\n")
     with pytest.raises(ConfigError, match=r"metrics.jsonl:6: damaged"):
         NewestMetrics.read(tmp_path)
+
+
+def test_a_long_log_is_read_once_and_again_after_it_was_rewound(tmp_path, monkeypatch):
+    monkeypatch.setenv("PVVAE_CACHE", str(tmp_path / "cache"))
+    monkeypatch.setattr("pvvae.run.folder.LONG_LOG", 1)
+    monkeypatch.setattr("pvvae.run.folder.ENDS", 20)
+    write(tmp_path)
+    first, log = NewestMetrics.read(tmp_path), tmp_path / "metrics.jsonl"
+    more = {"step": 3, "kind": "train", "skipped": 4}
+    # The change in the middle shows that earlier lines are not read again.
+    log.write_text(log.read_text().replace('"spikes": 1', '"spikes": 7') + json.dumps(more) + "\n")
+    found = NewestMetrics.read(tmp_path)
+    assert (found.lines["train"], found.trouble) == (more, first.trouble | {"skipped": 7})
+    log.write_text(json.dumps(more) + "\n")
+    assert NewestMetrics.read(tmp_path) == NewestMetrics({"train": more}, {"skipped": 4})

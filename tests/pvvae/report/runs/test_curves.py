@@ -3,7 +3,10 @@ from pathlib import Path
 from xml.etree import ElementTree
 
 from pvvae.report.runs.curves import (
+    MOST_POINTS,
+    Panel,
     Series,
+    _logged,
     cost_plots,
     draw,
     evaluation_plots,
@@ -138,3 +141,17 @@ def test_the_motion_that_the_prediction_explains_is_plotted_over_a_frozen_frame(
     run.log(200, "held_out", values, times={})
     [(title, _)] = stage_plots(find_groups(tmp_path), "predictive")
     assert title.startswith("Displacement explained")
+
+
+def test_a_long_curve_is_thinned_but_keeps_its_ends_and_every_spike(tmp_path: Path) -> None:
+    spikes = {1234: 90.0, 3001: 0.001}
+    with Run(RunConfig(run=str(tmp_path / "run")), stage="predictive") as run:
+        lines = (
+            {"step": step, "kind": "train", "mse": spikes.get(step, 1 + step % 7)}
+            for step in range(1, 5001)
+        )
+        run.write_metrics(list(lines))
+    (curve,) = _logged(find_groups(tmp_path)[0], "predictive", Panel(title="", name="mse"))
+    assert len(curve.x) <= MOST_POINTS
+    assert (curve.x[0], curve.x[-1]) == (1, 5000)
+    assert spikes.items() <= set(zip(curve.x, curve.y, strict=True))
