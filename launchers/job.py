@@ -32,6 +32,7 @@ from launchers.slurm.nodes import (
     excluding,
     failed_first,
     first_status,
+    forget_inherited_array,
     job_nodes,
     launch_command,
     node_environment,
@@ -90,6 +91,7 @@ def main(words: Sequence[str] | None = None) -> int:
     add_deepspeed_options(parser)
     given = sys.argv[1:] if words is None else list(words)
     settle_accelerator()
+    forget_inherited_array()
     try:
         with refusing_old_driver(), naming_outages(), _noting_end():
             if given[:1] == [TASKS]:
@@ -164,7 +166,8 @@ def _job(path: Path, overrides: Sequence[str], task: ArrayTask | None = None) ->
 @contextmanager
 def _noting_mistake(task: ArrayTask | None) -> Iterator[None]:
     try:
-        yield
+        with naming_outages():
+            yield
     except ConfigError as error:
         if task is not None:
             task.note(MISTAKE, seconds=0.0, why=str(error))
@@ -179,7 +182,7 @@ def _attempt(path: Path, overrides: Sequence[str], task: ArrayTask | None) -> in
     if is_done(run, plain):
         return _say(f"{run}: finished already", 0)
     claim(run, job)
-    stop_file = (run / DESK / "stop").resolve()
+    stop_file = Path(node_environment(run)[STOP_FILE_VARIABLE])
     stop_file.unlink(missing_ok=True)
     began = time.monotonic()
     signal.signal(
@@ -304,7 +307,7 @@ def _launch(command: Sequence[str], stop_file: Path, more: Mapping[str, str]) ->
     cancelled = threading.Event()
     signal.signal(signal.SIGALRM, late)
     signal.signal(signal.SIGUSR2, ask)  # first of all: it may come at any moment
-    process = start_step(command, {STOP_FILE_VARIABLE: str(stop_file), **more})
+    process = start_step(command, more)
     before = signal.signal(signal.SIGTERM, cancel)
     try:
         return exit_status(process.wait())

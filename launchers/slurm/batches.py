@@ -13,6 +13,7 @@ import shlex
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from graphlib import CycleError, TopologicalSorter
+from itertools import batched
 from pathlib import Path
 from typing import Any
 
@@ -33,7 +34,7 @@ from launchers.slurm.environment import (
 from launchers.slurm.nodes import PROCESSES, SWITCH, check_nodes, cores_option, gpus_per_node
 from launchers.slurm.queue import JOBS, Record, log_path, need_sbatch
 from launchers.slurm.resources import with_memory
-from launchers.slurm.site import Site, nodes_can_submit
+from launchers.slurm.site import MOST_TASKS, Site, nodes_can_submit
 from launchers.slurm.site_fit import fitted
 from launchers.slurm.submission import RESERVED, dependency, dispatch, narrowing, parts_command
 from pvvae.accelerator import GIVEN
@@ -96,9 +97,11 @@ def plan(
     batches = []
     for name in order:
         left = [job for job in groups[name] if not job.done]
-        batch = _batch(left, graph, costs or {}, site) if left else Batch(name=name)
-        after = sorted(needs[name], key=None if batch.tasks else order.index)
-        batches.append(replace(batch, after=after))
+        # Slurm limits the indices of an array, so a larger stage becomes several.
+        parts = list(batched(left, site.most_tasks if site else MOST_TASKS, strict=False))
+        found = [_batch(part, graph, costs or {}, site, arrays=len(parts)) for part in parts]
+        after = sorted(needs[name], key=None if found and found[0].tasks else order.index)
+        batches += (replace(batch, after=after) for batch in found or [Batch(name=name)])
     return batches
 
 
@@ -152,7 +155,7 @@ def _check_jobs(graph: Graph) -> None:
 
 
 def _batch(
-    jobs: Sequence[Job], graph: Graph, costs: Mapping[str, Cost], site: Site | None
+    jobs: Sequence[Job], graph: Graph, costs: Mapping[str, Cost], site: Site | None, *, arrays: int
 ) -> Batch:
     def demand(one: Job) -> tuple[int, int]:
         asked = gpus_per_node(resources.for_job(graph.slurm, one)[0])
@@ -174,7 +177,8 @@ def _batch(
         # Named by its content, because jobs that were submitted earlier may still read theirs.
         file = desk / f"{job.array}-{hashlib.sha256(tasks.encode()).hexdigest()[:8]}.txt"
         words = [copy or str(SCRIPT), "--tasks", str(file)]
-        asked = [f"--array=0-{len(jobs) - 1}%{own.get('at_once', AT_ONCE)}", *asked, *cores]
+        at_once = max(own.get("at_once", AT_ONCE) // arrays, 1)
+        asked = [f"--array=0-{len(jobs) - 1}%{at_once}", *asked, *cores]
     elif isinstance(job.command, StageCommand):
         words = [copy or str(SCRIPT), as_typed(job.command.config), *job.command.overrides]
         asked += cores
@@ -272,13 +276,13 @@ def script(batches: Sequence[Batch], graph: Graph) -> Iterator[str]:
     yield shlex.join(["mkdir", "-p", str((graph.folder / JOBS).parent)])
     if copy := _script_copy(graph):
         yield f"cat > {shlex.quote(copy)} <<'EOF'\n{SCRIPT.read_text()}EOF"
-    variables: dict[str, str] = {}  # by batch
+    variables: dict[str, list[str]] = {}  # by batch
     tasks: dict[str, dict[str, str]] = {}  # ids, by batch and name
     for number, batch in enumerate(batches, start=1):
         if not batch.records:
             yield f"# {one_line(batch.name)}: finished already"
             continue
-        record, after = batch.records[0], [variables[b] for b in batch.after if b in variables]
+        record, after = batch.records[0], [v for b in batch.after for v in variables.get(b, ())]
         waits = dependency(record["when"], after)
         if batch.tasks:
             yield from (f"cat > {shlex.quote(record['words'][-1])} <<'EOF'", batch.tasks, "EOF")
@@ -287,12 +291,12 @@ def script(batches: Sequence[Batch], graph: Graph) -> Iterator[str]:
             waits = dependency(record["when"], after, parts=f"$parts{number}")
         is_last = graph.survives_failures and batch is batches[-1]
         yield _line(record, waits) if is_last else f"job{number}=$({_line(record, waits)})"
-        variables[batch.name] = f"$job{number}"
+        variables.setdefault(batch.name, []).append(f"$job{number}")
         if batch.tasks:
             ids = {r["name"]: f"${{job{number}}}_{r['index']}" for r in batch.records}
             earlier = {name: job for b in batch.after for name, job in tasks.get(b, {}).items()}
             yield from (f"{' '.join(w)} || true" for w in narrowing(batch.records, ids, earlier))
-            tasks[batch.name] = ids
+            tasks.setdefault(batch.name, {}).update(ids)
 
 
 def _line(record: Record, waits: Sequence[str]) -> str:

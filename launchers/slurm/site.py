@@ -22,6 +22,9 @@ from launchers.slurm.client import (
 
 ANYWHERE = "ALL"
 FILTERS = ("JobSubmitPlugins", "CliFilterPlugins")
+MOST_TASKS = 1001
+"""Slurm's default for the size of an array."""
+ARRAY_LIMITS = re.compile(r"(?:MaxArraySize *= *|max_array_tasks=)(\d+)")
 GPU = "gres/gpu"
 PER_NODE, GROUP = "MaxTRESPerNode", "GrpTRES"
 RUNNING, MINUTES = "GrpTRESRunMins", "minutes"
@@ -162,6 +165,8 @@ class Site:
     """Whether a submit filter may change a job's account or QOS."""
     admits_subaccounts: bool = False
     """Whether a partition's list of accounts covers those below them, as in newer Slurms."""
+    most_tasks: int = MOST_TASKS
+    """The largest size of an array."""
 
     @property
     def manages_gpus(self) -> bool:
@@ -254,6 +259,7 @@ def read_site() -> Site | None:
         partitions=tuple(_partition(row, nodes, is_linear=is_linear) for row in rows),
         has_filter=any(settings.get(key, "(null)") != "(null)" for key in FILTERS),
         admits_subaccounts=(number_in(settings.get("SLURM_VERSION", "")) or 0) >= 23,
+        most_tasks=min(filter(None, map(int, ARRAY_LIMITS.findall(texts[0]))), default=MOST_TASKS),
     )
     if "slurmdbd" not in settings.get("AccountingStorageType", ""):
         return site

@@ -20,7 +20,7 @@ from pathlib import Path
 from arch.plugins import VARIABLE
 from launchers.closing import counted
 from launchers.slurm.client import PAUSE, listed, patiently, requeue, told
-from launchers.slurm.environment import PYTHON, REQUESTS, chosen_settings, wrapped
+from launchers.slurm.environment import PYTHON, chosen_settings, submitted_environment, wrapped
 from launchers.slurm.queue import (
     NOTES,
     Queued,
@@ -32,7 +32,6 @@ from launchers.slurm.queue import (
     read_jobs,
 )
 from pvvae import formats
-from pvvae.accelerator import CHOSEN
 from pvvae.config.reading import read_object
 from pvvae.errors import ConfigError
 from pvvae.files import names_in, write_json
@@ -88,12 +87,7 @@ def submitted(
     Raises:
         ConfigError: if Slurm refuses the job, or does not answer.
     """
-    # A login node usually has no GPU, so its choice of accelerator must not reach the job. Nor
-    # must the requests of a job that submits this one.
-    environment = {
-        k: v for k, v in os.environ.items() if not (k == CHOSEN or k.startswith(REQUESTS))
-    }
-    environment |= {**record.get("variables", {}), **(variables or {})}
+    environment = submitted_environment() | {**record.get("variables", {}), **(variables or {})}
     tries = 0
     while True:
         try:
@@ -527,9 +521,6 @@ def _array_of(job: str) -> str:
 
 if __name__ == "__main__":
     own = os.environ.get("SLURM_JOB_ID", "")
-    for name in [name for name in os.environ if name.startswith("SLURM_")]:
-        if not name.startswith(("SLURM_CONF", "SLURM_CLUSTERS")):
-            del os.environ[name]  # the guard's own, which the jobs that it submits would inherit
     try:
         with naming_outages():
             revive(Path(sys.argv[1]))

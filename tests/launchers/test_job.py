@@ -186,3 +186,15 @@ def test_the_guard_takes_a_command_that_met_an_outage_for_lost(
 ):
     monkeypatch.setattr(client, "job_fields", lambda _: {"JobState": "FAILED", "ExitCode": code})
     assert (end_of({"job": "1"}, tmp_path) != "failed") == is_lost
+
+
+@pytest.mark.parametrize(
+    ("fields", "own"), [({"JobState": "RUNNING"}, "1"), ({"ArrayJobId": "70"}, "70_3")]
+)
+def test_a_job_that_a_task_of_an_array_submitted_requeues_itself(fields, own, batch, monkeypatch):
+    monkeypatch.setenv("SLURM_ARRAY_JOB_ID", "70")
+    monkeypatch.setenv("SLURM_ARRAY_TASK_ID", "3")
+    monkeypatch.setattr(nodes, "job_fields", lambda _: fields)
+    batch["_launch"].return_value = job.STOPPED
+    job.main(["config.yaml"])
+    batch["requeue"].assert_called_once_with(own)

@@ -9,6 +9,7 @@ from pathlib import Path
 import pytest
 
 from launchers.slurm import batches, client, queue, submission
+from launchers.studies.attempt import read_array_task
 from launchers.studies.request import read
 from pvvae.errors import ConfigError
 from pvvae.files import write_json
@@ -164,3 +165,31 @@ def test_the_default_memory_is_left_out_where_it_is_refused(model, capsys):
     model.rule = lambda options: "mem" in options and "Memory specification can not be satisfied"
     pipelines.submit("pvvae report runs")
     assert len(model.jobs) == 2 and "--mem=32G was refused" in capsys.readouterr().err
+
+
+def test_a_stage_with_more_runs_than_an_array_may_have_is_split(model, config, monkeypatch):
+    def rule(options):
+        indices = map(int, re.findall(r"\d+", options.get("array", "").partition("%")[0]))
+        return max(indices, default=0) >= 5 and "Invalid job array specification"
+
+    model.rule = rule
+    monkeypatch.setattr(batches, "MOST_TASKS", 5)
+    Path("study.yaml").write_text(STUDY)
+    submit(read(Path("study.yaml"), [], seeds=range(3), only=None))
+    records = [one for one in queue.read_jobs(Path("study") / queue.JOBS) if "index" in one]
+    jobs = {one["name"]: one["job"] for one in records}
+    assert len(jobs) == 15 and set(jobs.values()) <= model.jobs.keys()
+    for record in records:
+        monkeypatch.setenv("SLURM_ARRAY_TASK_ID", record["job"].partition("_")[2])
+        assert read_array_task(Path(record["words"][-1])).run == record["name"]
+        for name in record["needs"]:
+            assert jobs[name] in model.jobs[record["job"]]["dependency"]
+
+
+def test_a_job_inherits_nothing_of_the_job_that_submits_it(monkeypatch):
+    inherited = ("SLURM_JOB_ID", "SLURM_STEP_GPUS", "SLURM_ARRAY_JOB_ID", "SLURM_ARRAY_TASK_ID")
+    for name in (*inherited, "SLURM_CONF"):
+        monkeypatch.setenv(name, "70")
+    monkeypatch.setattr(submission, "told", lambda command, environment: " ".join(environment))
+    given = submission.submitted({"sbatch": [], "words": []}).split()
+    assert [name for name in given if name.startswith("SLURM_")] == ["SLURM_CONF"]
