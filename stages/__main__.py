@@ -70,7 +70,12 @@ def main(
     from pvvae.run.own_code import running
     from pvvae.run.processes import STOP_FILE_VARIABLE, STOPPED, Stopped
     from pvvae.run.progress import log_line
-    from pvvae.run.signals import StageStopRequest, deepspeed_launcher, deepspeed_program
+    from pvvae.run.signals import (
+        StageStopRequest,
+        deepspeed_caller,
+        deepspeed_launcher,
+        deepspeed_program,
+    )
 
     # A command that has named a stop file in the environment reports on the request itself.
     is_silent = STOP_FILE_VARIABLE in os.environ or os.environ.get("RANK", "0") != "0"
@@ -82,8 +87,11 @@ def main(
         if program is not None:  # its environment is still the one that it was started with
             recover_devices(program.environ().get(VISIBLE), program.cmdline())
         elif (launcher := deepspeed_launcher()) is not None:
-            recover_remote_devices(launcher.environ().get(VISIBLE))
-        path, overrides = arguments.config, with_deepspeed_option(arguments)
+            caller = deepspeed_caller(launcher)
+            asked = caller.environ().get(VISIBLE) if caller else None
+            recover_remote_devices(launcher.environ().get(VISIBLE), asked=asked)
+        with naming_outages():
+            path, overrides = arguments.config, with_deepspeed_option(arguments)
         restart = _restart if may_restart else None
         with (
             naming_outages(),
@@ -181,10 +189,36 @@ def _run(
         ended_if_hung(folder, longest_step=config.longest_step),
         recording(stage.request, changes),
     ):
+        _verify_weights(program.resolved(config))
         stage.run(config)
     if distributed.is_main():
         say(closing_line(folder))
     stop()
+
+
+def _verify_weights(plain: dict[str, Any]) -> None:
+    """Hash the checkpoints that a stage reads once, and not on each process at each use."""
+    from pvvae import distributed
+    from pvvae.run.checkpoints import verify_once
+    from pvvae.run.data_seen import value_at
+    from pvvae.run.declarations import interface_of
+    from pvvae.run.folder import is_finished
+    from pvvae.run.inputs import inputs_of
+    from pvvae.run.run import NETWORK_INPUTS
+
+    def needed() -> list[str]:
+        # A resumed VAE that trains all its weights does not read its initial ones.
+        is_plain_vae = interface_of(plain).output in ("image_vae", "video_vae")
+        skips_start = resumes and is_plain_vae and not value_at(plain, "objective.regularizers")
+        inputs = (one for one in inputs_of(plain).values() if one.holds in NETWORK_INPUTS)
+        return [one.name for one in inputs if not (skips_start and one.use == "start")]
+
+    folder = Path(plain["run"])
+    if distributed.from_main(lambda: is_finished(folder)):
+        return
+    resumes = verify_once(folder)
+    for name in distributed.from_main(needed):
+        verify_once(Path(name))
 
 
 def run_as_process(*, check_first: bool = False) -> NoReturn:

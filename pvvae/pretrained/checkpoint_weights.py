@@ -11,6 +11,7 @@ from torch import Tensor
 
 from pvvae.config.reading import expected_form
 from pvvae.errors import ConfigError
+from pvvae.files import is_folder
 from pvvae.pretrained.weight_files import LazyTensors, check_finite, open_tensors
 from pvvae.run.data_seen import value_at
 from pvvae.run.declarations import interface_of
@@ -49,7 +50,7 @@ NEVER_AVERAGED = "discriminator"
 def networks_in(checkpoint: Path) -> list[str]:
     """Names of the networks that a checkpoint holds."""
     whole = {name for name in PARTS if whole_weights(checkpoint, name).exists()}
-    return sorted(whole | {name for name in PARTS if (checkpoint / PARTS[name]).is_dir()})
+    return sorted(whole | {name for name in PARTS if is_folder(checkpoint / PARTS[name])})
 
 
 def read_network(checkpoint: Path, network: str, *, average: bool = True) -> dict[str, Tensor]:

@@ -22,7 +22,7 @@ from pvvae import formats
 from pvvae.config import check_ranges
 from pvvae.config.reading import read_object
 from pvvae.errors import ConfigError, quoted, said_of
-from pvvae.files import write_atomic, write_json
+from pvvae.files import is_file, is_folder, write_atomic, write_json
 from pvvae.model import Pad, PredictiveVAE
 from pvvae.pretrained import weight_files
 from pvvae.pretrained.exported_code import exported_code, write_code
@@ -206,7 +206,7 @@ def is_ours(folder: Path) -> bool:
 
 
 def _class_of(folder: Path) -> object:
-    published = folder.is_dir() and is_published(folder)
+    published = is_folder(folder) and is_published(folder)
     return read_object(folder / CONFIG).get("_class_name") if published else None
 
 
@@ -368,7 +368,7 @@ def hub_errors(what: str) -> Iterator[None]:
 
 
 def _parse(path: Path) -> dict[str, Any]:
-    if not path.is_file():
+    if not is_file(path):
         raise ConfigError(
             f"{path}: no such file; name the folder of the VAE itself, or a subfolder"
         )

@@ -1,5 +1,6 @@
 """Reading and writing files of weights: single or sharded, and with diffusers' variants."""
 
+import fnmatch
 import json
 import os
 import re
@@ -16,7 +17,8 @@ from torch import Tensor, nn
 from arch import interface
 from pvvae.config.reading import expected_form, read_object
 from pvvae.errors import ConfigError, quoted, said_of
-from pvvae.files import apply_umask, raise_if_unwritable
+from pvvae.files import apply_umask, is_file, names_in, raise_if_unwritable
+from pvvae.outages import waiting
 
 # --- Reading tensors into a network
 
@@ -44,8 +46,10 @@ class LazyTensors(Mapping[str, Tensor]):
         return LazyTensors({k.removeprefix(prefix): read for k, read in self.readers.items()})
 
 
+@waiting
 def open_tensors(path: Path) -> LazyTensors:
     """Like :func:`read_tensors`, for filling a network without a second copy of its weights."""
+    is_file(path)  # waits for an outage, which arch would take for a missing file
     with said_of(""):
         names = list(interface.map_tensors(path))
     file = interface.MappedFile(path)
@@ -216,11 +220,12 @@ def find(folder: Path, variant: str | None) -> list[Path]:
         ConfigError: if an index is damaged, or names what is no safetensors file beside it.
     """
     # diffusers reads some of other names too, so all are looked at.
-    named = {path.name: _shards(path) for path in sorted(folder.glob(f"{STEM}*.json"))}
+    indexes = sorted(fnmatch.filter(names_in(folder), f"{STEM}*.json"))
+    named = {name: _shards(folder / name) for name in indexes}
     if index_of(variant) in named:
         return [folder / name for name in named[index_of(variant)]]
     alone = folder / name_of(variant)
-    return [alone] if alone.is_file() else []
+    return [alone] if is_file(alone) else []
 
 
 def read(folder: Path, variant: str | None) -> LazyTensors:

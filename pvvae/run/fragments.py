@@ -6,6 +6,7 @@ stage, can read just the slices that they need. The main process adds the tensor
 trained, so the files together hold the whole network.
 """
 
+import fnmatch
 import json
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
@@ -19,7 +20,8 @@ from torch import Tensor
 
 from arch.interface import MappedFile
 from pvvae.config.reading import expected_form
-from pvvae.files import apply_umask
+from pvvae.files import apply_umask, names_in
+from pvvae.outages import waited
 
 WEIGHT, AVERAGE = "weight", "average"
 """Keys for a parameter's fp32 weights and their moving average. The optimizer names its own
@@ -71,8 +73,8 @@ class FragmentReader:
         self._parts: dict[tuple[str, str], list[tuple[int, int, MappedFile, str]]] = {}
         self._untrained: dict[str, tuple[MappedFile, str]] = {}
         about: dict[str, Any] = {}
-        for path in sorted(folder.glob("[!.]*.safetensors")):
-            with expected_form(path, SafetensorError):
+        for name in sorted(fnmatch.filter(names_in(folder), "[!.]*.safetensors")):
+            with expected_form(path := folder / name, SafetensorError):
                 about = self._add(path)
         for pieces in self._parts.values():
             pieces.sort(key=lambda piece: piece[0])
@@ -86,7 +88,7 @@ class FragmentReader:
 
     def _add(self, path: Path) -> dict[str, Any]:
         """Index the slices in one file, and return its metadata."""
-        file = MappedFile(path)
+        file = waited(lambda: MappedFile(path), path)
         part = file.opened
         for key in part.keys():  # noqa: SIM118 - not a dict
             kind, _, name = key.partition("/")

@@ -15,7 +15,7 @@ from tqdm import tqdm
 
 from pvvae import distributed
 from pvvae.distributed.micro_batches import sp_group_and_count
-from pvvae.files import write_atomic, write_json
+from pvvae.files import is_file, write_atomic, write_json
 from pvvae.run.processes import Stopped, stop_asked
 from pvvae.run.progress import PROGRESS_FILE, ItemProgress, progress
 from pvvae.run.run import Run
@@ -181,7 +181,7 @@ class ItemResults:
 
     def has(self, index: int) -> bool:
         """Whether the clip has been measured, now or before an interruption."""
-        return self._path(index).exists()
+        return is_file(self._path(index))
 
     def keep(self, index: int, row: ItemRow) -> None:
         """Write one clip's row.

@@ -274,7 +274,9 @@ class Run:
             modules = used_modules(config, self._unused)
             keep_inputs(self.folder, self._plain, unused=self._unused, modules=modules)
             note_reader(self.folder)
-        self._tracker = Tracker(config.tracking, folder=self.folder, settings=self._plain)
+        # A tracker that is opened for a finished run would never be closed.
+        tracking = TrackingConfig() if self.finished else config.tracking
+        self._tracker = Tracker(tracking, folder=self.folder, settings=self._plain)
 
     def _record_changes(self, changed: list[str]) -> None:
         """Record in the provenance that the run continues with a changed config."""

@@ -15,7 +15,7 @@ import yaml
 from pvvae import config as codec
 from pvvae import distributed
 from pvvae.errors import ConfigError, prefixed
-from pvvae.files import raise_if_unwritable, write_bytes, write_json, write_text
+from pvvae.files import is_file, raise_if_unwritable, write_bytes, write_json, write_text
 from pvvae.run import checkpoints
 from pvvae.run.completeness import missing_part
 from pvvae.run.data_seen import DATA_SEEN
@@ -169,7 +169,7 @@ def _take_over(trunk: Path, run: Path, *, step: int, files: Sequence[str]) -> No
     for path in (path for pattern in files for path in trunk.glob(pattern)):
         write_bytes(run / path.relative_to(trunk), path.read_bytes())
     for name in ("metrics.jsonl", QUARANTINE):
-        if (trunk / name).exists():
+        if is_file(trunk / name):
             write_text(run / name, lines_until(trunk / name, step))
     # This comes last, since it marks the branch as started.
     _link(trunk / "checkpoints" / f"step_{step:08d}", run / "checkpoints")

@@ -19,6 +19,7 @@ from pvvae.data.usage import record_data
 from pvvae.distributed.collectives import divide_by_sp_size
 from pvvae.distributed.micro_batches import own_micro_batches, sp_group_and_count
 from pvvae.engine import Engine, KernelFlags, compile_static, share_clips, step_all_or_none
+from pvvae.files import is_file
 from pvvae.model import head_of
 from pvvae.pretrained.runs import checkpoint_of
 from pvvae.run import checkpoints
@@ -129,7 +130,7 @@ class DiscriminatorTrainer:
         """Restore only LeCAM's averages. A checkpoint of another stage may have none."""
         path = folder / ANCHORS_FILE
         with expected_form(path):
-            self._anchors = Anchors(**read_object(path)) if path.exists() else None
+            self._anchors = Anchors(**read_object(path)) if is_file(path) else None
 
 
 # --- The VAE

@@ -175,6 +175,8 @@ def test_a_stage_under_deepspeed_sees_the_gpu_that_the_command_was_given(tmp_pat
         ([0], {FORWARDED: "1"}, "sees 0"),
         ([1], {}, "sees 1"),
         ([0, 1], {}, "sees 0,1"),
+        ([0, 1], {"ASKED": "1"}, f"{VISIBLE}=1: deepspeed does not pass it on, and its hostfile"),
+        ([0, 1], {"ASKED": "0,1"}, "sees 0,1"),
     ],
 )
 def test_a_machine_that_is_reached_by_ssh_takes_no_gpu_by_chance(slots, variables, said, tmp_path):
@@ -187,7 +189,13 @@ def test_a_machine_that_is_reached_by_ssh_takes_no_gpu_by_chance(slots, variable
     (tmp_path / "nvidia-smi").chmod(0o755)
     rank = f'LOCAL_RANK=0 {VISIBLE}={",".join(map(str, slots))} "$1" -m stages "$2"; exit'
     command = ["sh", "-c", rank, "deepspeed.launcher.launch", sys.executable, "look.yaml"]
+    command.append(mark := f"--world_info={tmp_path}")
     env = {name: value for name, value in os.environ.items() if name not in (VISIBLE, GIVEN)}
     env |= variables | {"PATH": f"{tmp_path}:{env['PATH']}", "PYTHONPATH": str(ROOT)}
-    done = subprocess.run(command, env=env, cwd=tmp_path, capture_output=True, text=True)
+    # The user's command runs on this machine too, where pdsh is its child.
+    pdsh = ["sh", "-c", 'sh -c "echo; read line; exit" "$1"; exit', "deepspeed", mark]
+    asked = {VISIBLE: variables["ASKED"]} if "ASKED" in variables else {}
+    with subprocess.Popen(pdsh, env=asked, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as caller:
+        caller.stdout.readline()
+        done = subprocess.run(command, env=env, cwd=tmp_path, capture_output=True, text=True)
     assert said in done.stdout + done.stderr

@@ -2,6 +2,7 @@
 
 import errno
 import os
+import re
 from contextlib import suppress
 
 import pytest
@@ -42,7 +43,9 @@ def test_a_run_that_meets_outages_in_reading_and_saving_ends_as_an_undisturbed_o
 ):
     disk = Outages(monkeypatch)
     disk.number = number
-    disk.first(3, lambda call, path: path.endswith((".tar", ".jsonl")) or "/checkpoints" in path)
+    disk.first(
+        3, lambda call, path: re.search(r"\.tar$|\.jsonl$|/checkpoints|\.mp4\.partial$", path)
+    )
     run_stage("image_pretrain", shards, tmp_path, *SHORT, f"data.workers={workers}")
     disk.fails = lambda call, path: False
     assert_same(tmp_path / "image_pretrain", undisturbed)

@@ -1,9 +1,8 @@
 """Encoding frames into a video or a GIF, in the format that the file's ending names."""
 
 from bisect import bisect_right
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from fractions import Fraction
-from functools import partial
 from io import BytesIO
 from itertools import chain
 from math import inf, lcm
@@ -19,6 +18,7 @@ from PIL import Image
 from pvvae.data.video.conversion import coded_frame, tag_colours
 from pvvae.errors import ConfigError
 from pvvae.files import write_atomic
+from pvvae.outages import PASSING
 from pvvae.user_values import as_uint8
 
 CONTAINERS = {
@@ -58,7 +58,11 @@ def write_by_ending(
     fps = fps if isinstance(fps, Fraction) else float(fps)  # numpy's and torch's numbers too
     if not 0 <= fps < inf:
         raise ConfigError(f"{path}: fps must be a positive number, got {fps}")
-    rows = (as_uint8(frame, "HW", where=f"{path}: each frame") for frame in frames)
+
+    def checked() -> Iterator[Any]:
+        return (as_uint8(frame, "HW", where=f"{path}: each frame") for frame in frames)
+
+    rows = checked()
     first = next(rows, None)
     if first is None:
         raise ConfigError(f"{path}: a video needs at least one frame, got none")
@@ -67,15 +71,31 @@ def write_by_ending(
         if times is not None or aspect != 1:
             raise ConfigError(f"{path}: a GIF keeps neither times nor aspect; name an MP4 file")
         gif = _gif(list(whole), fps=max(float(fps), SLOWEST_GIF))
-        write_atomic(path, lambda file: file.write_bytes(gif))
+        write_atomic(path, lambda file: file.write_bytes(gif), repeatable=True)
         return
     if fps > FASTEST:
         raise ConfigError(f"{path}: fps must be at most {FASTEST:,}, got {float(fps):g}")
     kind = CONTAINERS.get(ending, "mp4")
+    # These can be encoded again after an outage.
+    is_held = isinstance(frames, list | tuple) or hasattr(frames, "shape")
+
+    def write(file: Path) -> None:
+        try:
+            _encode(
+                file,
+                checked() if is_held else whole,
+                kind=kind,
+                fps=fps,
+                times=times,
+                aspect=aspect,
+            )
+        except av.FFmpegError as error:
+            if error.errno in PASSING:  # in writing, it is never the sign of a damaged video
+                raise OSError(error.errno, error.strerror) from None
+            raise
+
     try:
-        write_atomic(
-            path, partial(_encode, frames=whole, kind=kind, fps=fps, times=times, aspect=aspect)
-        )
+        write_atomic(path, write, repeatable=is_held)
     except (OSError, av.FFmpegError) as error:
         raise ConfigError(f"{path}: cannot be written: {error.strerror or error}") from None
 

@@ -16,7 +16,7 @@ from arch.interface import Network
 from pvvae import distributed
 from pvvae.config.reading import expected_form, read_object
 from pvvae.errors import ConfigError
-from pvvae.files import append_text, write_json
+from pvvae.files import append_text, is_file, write_json
 from pvvae.run.checkpoints import Write
 from pvvae.run.progress import say
 from pvvae.training.monitoring.throughput import SOURCE_PREFIX, Wait, Work, pace
@@ -108,7 +108,7 @@ class Spikes:
     def load(self, folder: Path) -> None:
         """Restore the series from a checkpoint. They start empty if it has none."""
         path = folder / SPIKES_FILE
-        series = read_object(path) if path.exists() else {}
+        series = read_object(path) if is_file(path) else {}
         with expected_form(path):
             self._series = {
                 name: deque(map(float, past), self._window) for name, past in series.items()
@@ -269,7 +269,7 @@ class LogInterval:
         """Replace the steps so far by those that a checkpoint holds, if any."""
         path = folder / UNLOGGED
         with expected_form(path):
-            self._earlier = _Unlogged(**read_object(path)) if path.exists() else _Unlogged()
+            self._earlier = _Unlogged(**read_object(path)) if is_file(path) else _Unlogged()
         self._taken, self._count = [], 0
 
     def _unlogged(self, replaced: int) -> _Unlogged:

@@ -9,6 +9,7 @@ from torch import Tensor
 from arch.interface import Posterior
 from pvvae import distributed
 from pvvae.config.reading import expected_form, read_object
+from pvvae.files import is_file
 
 MOMENTS = "latent_moments.json"
 """The checkpoint file that holds each process's latent moments since the last log line."""
@@ -92,7 +93,7 @@ def moments_state(moments: Tensor | None) -> dict[str, Any]:
 def load_moments(folder: Path) -> Tensor | None:
     """This process's share of a checkpoint's moments, however many processes saved them."""
     path = folder / MOMENTS
-    if not path.exists():
+    if not is_file(path):
         return None
     with expected_form(path):
         ranks = torch.tensor(read_object(path)["ranks"], dtype=torch.float64)

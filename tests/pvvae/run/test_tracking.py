@@ -4,6 +4,7 @@ import sys
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
+from unittest import mock
 
 import numpy as np
 import pytest
@@ -14,6 +15,7 @@ from pvvae.data.video.video import write_video
 from pvvae.errors import ConfigError
 from pvvae.run import tracking
 from pvvae.run.resume import Request, recording
+from pvvae.run.run import Run, RunConfig
 from pvvae.run.tracking import Tracker, TrackingConfig
 from tests.pvvae.run.wandb_server import WandbServer
 from tests.support.processes import run_python
@@ -272,3 +274,14 @@ def test_wandbs_variables_count_unless_a_key_is_set_or_the_run_has_begun(tmp_pat
     with recording(Request(shipped=(), stated=("tracking.project",))):
         assert logged_as(tmp_path / "typed", project="pvvae") == ("pvvae", "wide")
     assert logged_as(tmp_path / "begun") == ("pvvae", "begun")
+
+
+def test_a_finished_run_that_is_launched_again_opens_no_tracker(tmp_path, monkeypatch):
+    opened = mock.Mock()
+    monkeypatch.setattr("pvvae.run.tracking._Wandb", opened)
+    config = RunConfig(run=str(tmp_path / "run"), tracking=TrackingConfig(wandb="offline"))
+    for _ in range(2):
+        with Run(config) as run:
+            if not run.finished:
+                run.finish({})
+    assert (opened.call_count, opened.return_value.close.call_count) == (1, 1)
