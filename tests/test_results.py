@@ -522,6 +522,7 @@ def test_the_table_of_layouts_has_the_stored_figures():
 
 def test_a_search_without_claims_opens_with_its_best_row_and_warns_once():
     analysis = finished(LAYOUT)
-    assert analysis.opening[0].startswith("The best mean held-out PSNR is 23.35 dB")
+    assert "“Lower rate” lose to a PCA" in analysis.opening[0]
+    assert analysis.opening[1].startswith("The best mean held-out PSNR is 23.35 dB")
     (warning,) = weak_row_warnings(analysis)
     assert "“Steep decoder”" in warning and "Full length" not in warning

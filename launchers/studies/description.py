@@ -33,7 +33,10 @@ def note_of(study: Study, stated: StatedSets, cells: Sequence[Trial]) -> str:
         return study.note
     rows = [cell for cell in cells if not is_reference(cell.arm)]
     if "networks" in study.variables and FACTOR in study.factors:
-        return f"{_training(study, rows)} {study.note}"
+        stages = (name for name, task in rows[0].runs.items() if "backbone" in task.plain)
+        free = [name for name in stages if not study.has_budget(name)]
+        exception = f" The costs are not matched in {_stages(free)}." if free else ""
+        return f"{_training(study, rows)} {study.note}{exception}"
     return _training(study, rows) if study.note and _is_reshaped(stated) else study.note
 
 

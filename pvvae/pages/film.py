@@ -219,7 +219,8 @@ def player(
     edge = 100 * (observed or frames) / frames
     sizes = f"{_shape(first)};--edge:{edge:.4g}%"
     sizes += ";--top:{};--left:{};--side:{}".format(*zoom) if zoom else ""
-    seen = "" if observed is None else f' data-observed="{observed}"'
+    # Crops play on a page whose first clips are reconstructions, so its bar says no "predicted".
+    seen = "" if observed is None or zoom else f' data-observed="{observed}"'
     line = "" if observed is None else '<div class="when" aria-hidden="true"></div>'
     strip = f'<div class="stills">{_numbers(stills, observed)}{rows}</div>' if stills else ""
     return (

@@ -143,9 +143,15 @@ def _answer(
         measure=measure,
         effect=effect,
         verdict=_verdict(measure, effect),
-        sentence=f"{capitalised(sentence)}.",
+        sentence=f"{opened(sentence, claim)}.",
         gaps=gaps,
     )
+
+
+def opened(sentence: str, claim: ClaimEntry) -> str:
+    """Capitalise a sentence that begins with a claim's subject, unless that is its row's name."""
+    labels = [claim.arm] if isinstance(claim.arm, str) else claim.arm.values()
+    return sentence if claim.subject in labels else capitalised(sentence)
 
 
 def _reference(claim: ClaimEntry, pair: tuple[Condition, Condition]) -> str:

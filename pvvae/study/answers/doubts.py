@@ -5,7 +5,7 @@ from collections.abc import Collection, Mapping, Sequence
 from dataclasses import replace
 from statistics import fmean
 
-from pvvae.study.answers.claims import Answered, compared_cells, effect_of
+from pvvae.study.answers.claims import Answered, compared_cells, effect_of, opened
 from pvvae.study.answers.learning_rates import own_rate_twin
 from pvvae.study.cells import Condition, listed
 from pvvae.study.outcomes import loss_format, size_name, size_of
@@ -119,7 +119,9 @@ def qualified(
             reason = f", since a control {fault}" * (not study.inconclusive)
         else:
             return answered
-        sentence = f"{capitalised(claim.subject)} cannot be judged by the {measure.label}{reason}."
+        sentence = opened(
+            f"{claim.subject} cannot be judged by the {measure.label}{reason}.", claim
+        )
         return replace(answered, verdict="open", sentence=sentence)
 
     return list(map(judged, claims))

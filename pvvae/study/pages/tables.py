@@ -54,9 +54,12 @@ def _shown(analysis: Analysis) -> list[Measure]:
     """The measures to tabulate, without optional ones that both finished runs and paper lack."""
     cells, figures = analysis.cells, analysis.study.paper.values()
     main = [analysis.main_measure, *(claim.measure for claim in analysis.claims)]
+    # In a comparison of networks, the PCA is a row instead.
+    of_pca = pca_names(analysis.study).values() if analysis.compares_networks else ()
     return [
         measure
         for measure in dict.fromkeys((*main, *analysis.study.scores))
+        if measure in main or measure.name not in of_pca
         if not (measure.optional and any(cell.sound for cell in cells))
         or any(cell.values(measure.name) for cell in cells)
         or any(measure.name in row for row in figures)
@@ -87,22 +90,16 @@ def _baselines(analysis: Analysis) -> list[Measure]:
 
     return [
         measure
-        for measure in _candidates(analysis)
+        for measure in (*_shown(analysis), *measured_controls(analysis))
         if not analysis.compares_networks
         if len(cells) > 1 and measure not in judged and is_fixed(measure)
         if not any(measure.name in row for row in figures)
     ][:MOST_BASELINES]
 
 
-def _candidates(analysis: Analysis) -> list[Measure]:
-    """The measures for tables of means. In a comparison of networks, the PCA is a row instead."""
-    of_pca = pca_names(analysis.study).values() if analysis.compares_networks else ()
-    return [m for m in (*_shown(analysis), *measured_controls(analysis)) if m.name not in of_pca]
-
-
 def _columns(analysis: Analysis) -> list[Measure]:
     baselines = _baselines(analysis)
-    return [measure for measure in _candidates(analysis) if measure not in baselines]
+    return [m for m in (*_shown(analysis), *measured_controls(analysis)) if m not in baselines]
 
 
 def _opening_measures(analysis: Analysis) -> list[Measure]:
@@ -211,7 +208,8 @@ def _means(analysis: Analysis, measures: Sequence[Measure], *, facts: Sequence[F
         for cell in (*analysis.references, *pca)
         if any(cell.values(m.name) for m in measures) or (facts and not cell.sound)
     ]
-    places = {m.name: _places(m, analysis.cells) or _places(m, beside) for m in measures}
+    known = [m for m in measures if any(cell.values(m.name) for cell in analysis.cells)]
+    places = {m.name: _places(m, analysis.cells if m in known else beside) for m in measures}
 
     def line(cell: Condition, *, grey: bool) -> Line:
         name = GridCell(text=cell.name) if grey else _name(analysis, cell)
@@ -357,7 +355,8 @@ def _grid_of_changes(analysis: Analysis, lines: Sequence[Line], against: str) ->
 def runs_grid(analysis: Analysis) -> Grid:
     """The table of each cell and seed: its values, time and machine, or why it does not count."""
     notes, lines = Footnotes(), []
-    absent = [measure for measure in analysis.study.scores if measure not in _shown(analysis)]
+    lacking = (measure for measure in analysis.study.scores if measure not in _shown(analysis))
+    absent = [m for m in lacking if not any(cell.values(m.name) for cell in analysis.cells)]
     columns = [measure for measure in analysis.study.columns if measure not in absent]
     for cell in analysis.cells:
         name = GridCell(text=cell.name, colour=analysis.colour(cell))

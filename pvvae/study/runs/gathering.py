@@ -253,7 +253,7 @@ def _of_reference(study: Study, cell: Trial, journal: Journal) -> Outcome:
         seed=cell.seed,
         values={name: _number(name, m, cell) for name, m in measures.items()},
         costs={name: float(cost) for name, cost in costs.items() if cost is not None},
-        shared={name: _over_clips(m, cell) for name, m in measures.items()},
+        shared=dict.fromkeys(measures),  # the rows have the same clips, so no interval over those
         clip_set=_clip_set(evaluated),
         former_defaults=bool(study.former_defaults),
         runs=_runs(cell),

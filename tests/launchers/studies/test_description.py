@@ -24,8 +24,14 @@ def note(file, words):
 @pytest.mark.parametrize(
     ("file", "words", "said", "unsaid"),
     [
-        ("backbones", "networks=[vit]", [f"{BOTH}.", "stages “images” and “vae”"], ["denoiser"]),
+        (
+            "backbones",
+            "networks=[vit]",
+            [f"{BOTH}.", "stages “images” and “vae”"],
+            ["denoiser", "match"],
+        ),
         ("backbones", "networks=[vit] stages.images=null", ["the VAE on videos."], ["image"]),
+        ("backbones", "equal=flops stages.vae.flops=null", ["not matched in the stage “vae”"], []),
         ("backbones", "sweep=false", [f"{BOTH}, then a denoiser", UNSWEPT], ["Sweeps"]),
         (
             "backbones",

@@ -57,7 +57,7 @@ def outcome(name, seed, *, psnr, lpips=0.1):
     )
     if name not in STUDY.references:
         return found
-    shared = dict.fromkeys(values) | {"psnr": (psnr - 1, psnr + 1)}
+    shared = dict.fromkeys(values)
     own = {"runs": {"rebuilt": runs["rebuilt"]}, "latent": "t4s16c48", "shared": shared}
     return replace(found, arm={REFERENCE: name}, values=values, **own)
 
@@ -131,6 +131,11 @@ def test_the_table_says_so_if_the_clips_differed_and_is_silent_if_that_is_unknow
 )
 def test_the_first_sentence_names_each_row_that_loses_to_the_pca(scores, first):
     assert analyse(STUDY, outcomes(**scores)).opening[0].startswith(first)
+
+
+def test_a_rows_name_is_not_capitalised_as_the_subject_of_a_claim():
+    claim = ClaimEntry(subject="cnn", measure="psnr", arm="cnn", against=MINE)
+    assert analyse(replace(STUDY, claims=(claim,)), outcomes()).opening[0].startswith("cnn lowers")
 
 
 def test_a_study_that_cannot_tell_still_says_first_that_a_row_loses_to_the_pca():
