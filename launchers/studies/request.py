@@ -309,6 +309,10 @@ class StudyRequest:
         return tuning_sets(kind, (one.sets for one in alike), folder=self.folder, steps=steps)
 
 
+type _Reader = Callable[..., StudyRequest]
+""":func:`_read` for one file, and by default for the seeds and rows that were asked for."""
+
+
 def read(
     path: Path,
     overrides: Sequence[str],
@@ -327,18 +331,19 @@ def read(
     Raises:
         ConfigError: for anything wrong with the file or with the configs that it names.
     """
+    reader = partial(_read, path, seeds=seeds, only=only)
 
     def begun_without_footage() -> StudyRequest | None:
         with suppress(ConfigError):
             words = [*overrides, begun.WITHOUT_FOOTAGE]
-            then = _as_begun(path, words, seeds=seeds, only=only)
+            then = _as_begun(reader, words)
             if begun.is_before_footage(stamped_files(then.folder)):
                 note = begun.note(then.folder, overrides, words)
                 return replace(then, overrides=tuple(overrides), notes=(note, *then.notes))
         return None
 
     try:
-        asked = _as_begun(path, overrides, seeds=seeds, only=only)
+        asked = _as_begun(reader, overrides)
     except ConfigError:  # the user's keys may name stages or rows that only the former design has
         if (former := begun_without_footage()) is None:
             raise
@@ -347,14 +352,8 @@ def read(
     return former if former and former.whole.tasks.keys() != asked.whole.tasks.keys() else asked
 
 
-def _as_begun(
-    path: Path,
-    overrides: Sequence[str],
-    *,
-    seeds: Sequence[int] | None,
-    only: str | Sequence[str] | None,
-) -> StudyRequest:
-    asked = _with_or_without_added(path, overrides, seeds=seeds, only=only)
+def _as_begun(read: _Reader, overrides: Sequence[str]) -> StudyRequest:
+    asked = _with_or_without_added(read, overrides)
     releases = begun.former_releases(stamped_files(asked.folder))
     if not releases:
         return asked
@@ -364,7 +363,7 @@ def _as_begun(
 
     @cache
     def resolve(*words: str) -> StudyRequest:
-        return _with_or_without_added(path, words, seeds=their_seeds or None, only=None)
+        return _with_or_without_added(partial(read, seeds=their_seeds or None, only=None), words)
 
     def words_of(release: Release) -> list[str]:
         words = begun.study_words(overrides, release, has_variables=not all(map(is_own, overrides)))
@@ -375,7 +374,7 @@ def _as_begun(
         return len({task.folder.name for task in resolve(*words).whole.tasks.values()} & {*runs})
 
     words = begun.as_begun(overrides, releases, words_of, kept)
-    then = _with_or_without_added(path, words, seeds=seeds, only=only)
+    then = _with_or_without_added(read, words)
     if (then.whole.tasks.keys(), then.seeds) == (asked.whole.tasks.keys(), asked.seeds):
         return asked
     note = begun.note(asked.folder, overrides, words)
@@ -399,18 +398,12 @@ def _begun_runs(folder: Path) -> dict[str, Any]:
     return seeds | {Path(run).name: one.seed for one in outcomes for run in one.runs.values()}
 
 
-def _with_or_without_added(
-    path: Path,
-    overrides: Sequence[str],
-    *,
-    seeds: Sequence[int] | None,
-    only: str | Sequence[str] | None,
-) -> StudyRequest:
+def _with_or_without_added(read: _Reader, overrides: Sequence[str]) -> StudyRequest:
     rules = tuple(word for word in overrides if word in begun.RULES)
 
     def resolve(*more: str) -> StudyRequest:
         with begun.under_rules(overrides) as words:
-            found = _read(path, [*words, *more], seeds=seeds, only=only)
+            found = read([*words, *more])
         return replace(found, overrides=(*overrides, *more), rules=rules)
 
     asked = resolve()
