@@ -95,16 +95,12 @@ class StageCommand:
         most = check_machines(processes=self.processes, hostfile=self.hostfile)
         if self.processes is not None or self.hostfile is not None:
             return most
-        from pvvae.plan.stage import check_shares
+        from pvvae.plan.stage import most_processes
 
-        for number in range(most, 1, -1):
-            with contextlib.suppress(ConfigError):
-                check_shares(config, number)
-                if number < most:
-                    idle = f"{number} of {most} GPUs can share a step of this config"
-                    print(f"pvvae: {idle}; the others stay idle", file=sys.stderr)
-                return number
-        return 1
+        if 1 < (number := most_processes(config, most)) < most:
+            idle = f"{number} of {most} GPUs can share a step of this config"
+            print(f"pvvae: {idle}; the others stay idle", file=sys.stderr)
+        return number
 
     @property
     def is_tuned(self) -> bool:

@@ -3,7 +3,6 @@
 import math
 import re
 from collections.abc import Iterator, Mapping, Sequence
-from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any
@@ -26,13 +25,13 @@ from launchers.tuning.search import SEARCH_MINUTES, pays, pending_search
 from pvvae.config.overrides import dotted
 from pvvae.denoiser.config import DenoiserTrainingConfig
 from pvvae.distributed import visible_cores
-from pvvae.errors import ConfigError, one_line
+from pvvae.errors import one_line
 from pvvae.plan import FRACTION
 from pvvae.plan.cost import Cost, training_cost
 from pvvae.plan.loader import Cpus, StoredClips, waiting_share
 from pvvae.plan.measured import device_in, measured_step
 from pvvae.plan.plan import Machines
-from pvvae.plan.stage import check_shares
+from pvvae.plan.stage import most_processes
 from pvvae.plan.table import GIB, columns
 from pvvae.run.declarations import interface_of
 from pvvae.run.folder import checkpoint_folders
@@ -185,7 +184,7 @@ def job_cost(job: Job, place: Place, earlier: Mapping[Path, Any]) -> JobCost:
     uses_gpus = place.device is not None and job.interface.hardware != "cpus"
     own = None
     if place.slurm is None:
-        nodes, processes = 1, command.processes or _most_processes(job.config, place.gpus)
+        nodes, processes = 1, command.processes or most_processes(job.config, place.gpus)
     else:
         own, asked = resources.for_job(place.slurm, job)
         nodes, processes = resources.fewest_nodes(own), asked or resources.processes_per_node(own)
@@ -253,14 +252,6 @@ def _step_signature(config: Any) -> str:
     return repr(
         [before_gan, *(item for item in keys.items() if not item[0].startswith(STEP_NEUTRAL_KEYS))]
     )
-
-
-def _most_processes(config: Any, gpus: int) -> int:
-    for number in range(gpus, 1, -1):
-        with suppress(ConfigError):
-            check_shares(config, number)
-            return number
-    return 1
 
 
 def stage_cost(

@@ -3,6 +3,7 @@
 import dataclasses
 import functools
 from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
 from typing import TYPE_CHECKING, Protocol
@@ -147,6 +148,15 @@ def check_shares(config: object, processes: int) -> None:
     """
     if is_training(config):
         config.check_processes(processes)
+
+
+def most_processes(config: object, limit: int) -> int:
+    """The most processes, up to ``limit``, that can share the clips of a step."""
+    for number in range(limit, 1, -1):
+        with suppress(ConfigError):
+            check_shares(config, number)
+            return number
+    return 1
 
 
 def rehearsal_of(
