@@ -68,7 +68,8 @@ def with_axes(
     is_scaling = study.answer.kind == "scaling" and FACTOR not in study.factors
     combines = {"networks", SUBSETS, PARAMETERS} <= variables.keys()
     combines = combines and (is_scaling or (FACTOR in study.factors and not sizing(study)))
-    asking = {"networks", "equal", "sweep", PARAMETERS} if is_scaling else {SUBSETS, PARAMETERS}
+    asking = {"networks", "equal", PARAMETERS} if is_scaling else {SUBSETS, PARAMETERS}
+    asking |= {"sweep"} if is_scaling and variables.get("sweep") is not False else set()
     if not (combines and given & asking):
         if combines and not is_scaling and (idle := sorted(given & {FORECAST, LATTE_VIDEOS})):
             raise ConfigError(f'{idle[0]}: needs several sizes; add "{SUBSETS}=[8, 32, 128]"')

@@ -13,6 +13,7 @@ from pvvae.errors import ConfigError
 from pvvae.run.folder import training_seconds
 from pvvae.study.outcomes import Arm
 from pvvae.study.runs.gathering import is_done
+from pvvae.study.runs.kept_rows import CODE
 from pvvae.study.runs.network_facts import facts_of
 from pvvae.study.spec.entries import (
     FLOPS,
@@ -126,6 +127,8 @@ class EqualCosts(CellSets):
         return sets, budget
 
     def _scaled(self, stage: str, sets: Sets, parameters: int) -> Sets:
+        if CODE in sets:  # a kept row has the network that it was trained with
+            return sets
         keys = near_parameters(self._resolver.whole(stage, sets)["backbone"], parameters)
         scaled = {f"backbone.{key}": value for key, value in keys.items()}
         return {key: value for key, value in sets.items() if key not in scaled} | scaled

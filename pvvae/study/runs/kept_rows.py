@@ -94,6 +94,8 @@ def keep_rows(study: Study, stale: Sequence[Outcome], name: str) -> list[KeptRow
     for outcome in {arm_name(one.arm): one for one in edited}.values():
         source, baseline = {f: outcome.arm[f] for f in study.factors}, study.arm({})
         factor = next((f for f in source if source[f] != baseline[f]), next(iter(source)))
+        if study.answer.kind == "scaling":  # each version has its own curve
+            factor = study.answer.by or factor
         runs = _training_runs(outcome)
         configs = {stage: read_config(run) for stage, run in runs.items()}
         row = KeptRow(

@@ -1,7 +1,7 @@
 """Whether the gain of one curve over another, or the gap between them, grows with the size."""
 
 import math
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from dataclasses import dataclass, replace
 
 import numpy as np
@@ -107,7 +107,7 @@ def gain_over_sizes(
 
 def _at_size(
     curve: Sequence[tuple[float, Condition]], size: float, measure: Measure
-) -> Mapping[int, float]:
+) -> dict[int, float]:
     """Each seed's value at a size between a curve's own, or just beyond them.
 
     Two networks rarely reach the same parameters, and that difference would count as a gap.
@@ -167,9 +167,10 @@ def gain_sentence(gain: Gain, measure: Measure, *, size: str, as_gap: bool = Fal
     is_behind = all(sign * one.change < 0 for one in ends)
     noun, word = ("disadvantage", "against") if is_behind else ("gain", "over")
     verdict = "" if gain.grows is None else "grows" if gain.grows != is_behind else "shrinks"
-    subject, whose = f"{noun} of {named(gain.curve)} {word} {named(gain.against)}", "its"
+    subject = f"{noun} of {named(gain.curve)} {word} {named(gain.against)}"
+    score = f"the {measure.label} of {named(gain.curve)}" if as_gap else f"its {measure.label}"
     if as_gap:
-        noun, verdict, whose = "gap", gap_verdict(gain, measure), f"{named(gain.curve)}'s"
+        noun, verdict = "gap", gap_verdict(gain, measure)
         subject = f"gap between {named(gain.curve)} and {named(gain.against)}"
     kind = "ratio" if gain.trend.relative else "difference"
     trend = (
@@ -190,7 +191,7 @@ def gain_sentence(gain: Gain, measure: Measure, *, size: str, as_gap: bool = Fal
         opening = f"These runs cannot tell whether the {subject} grows or shrinks with the {axis}"
     first, last = (_side(one if as_gap else replace(one, interval=None), measure) for one in ends)
     return (
-        f"{opening}: {whose} {measure.label} is {first} with {counted(gain.sizes[0], size)} and "
+        f"{opening}: {score} is {first} with {counted(gain.sizes[0], size)} and "
         f"{last} with {gain.sizes[-1]:,.0f}, and {trend}.{_turn(gain, measure) * as_gap}"
     )
 

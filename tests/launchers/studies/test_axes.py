@@ -86,6 +86,7 @@ def test_an_added_size_network_and_seed_change_no_other_run(before, after):
 
 def test_without_sweeps_the_first_network_has_the_runs_of_its_own_study():
     alone, both = ask(SUBSETS), ask(BOTH, SUBSETS, "sweep=false", "steps=500")
+    assert alone.folder == ask(SUBSETS, "sweep=false").folder
     assert alone.folder in both.study.shared
     assert trainings(ask(SUBSETS, "steps=500")) < trainings(both)
 

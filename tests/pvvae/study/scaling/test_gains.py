@@ -72,7 +72,7 @@ def gap(study, outcomes):
 )
 def test_the_answer_says_what_the_gap_does(ratios, words):
     first = analyse(design(), trained(design(), {"mine": ratios})).opening[0]
-    assert first.startswith(f"The gap between mine and vit {words} with the data: mine's gFVD is")
+    assert first.startswith(f"The gap between mine and vit {words} with the data: the gFVD of mine")
     assert first.count("95% interval") == 3
 
 
