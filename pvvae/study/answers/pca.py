@@ -60,7 +60,7 @@ def losing_sentence(study: Study, cells: Sequence[Condition]) -> str:
         firsts = (next((m for m in known if m.value == value), None) for value in SCORES)
         if lost := tuple(m.label for m in firsts if m and _loses(cell, m, names[m.name])):
             losers.setdefault(lost, []).append(named(cell.name))
-    clauses = []
+    clauses: list[str] = []
     for labels, rows in sorted(losers.items(), key=lambda item: -len(item[0])):
         who = "Every row" if len(rows) == len(cells) > 2 else listed(rows)
         verb = "lose" if len(rows) > 1 and who != "Every row" else "loses"

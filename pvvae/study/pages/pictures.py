@@ -109,7 +109,7 @@ def _compared(analysis: Analysis, stage: str, kind: str) -> Plot | None:
         runs = {
             name: runs[name] for name, error in errors.items() if error and not error.get("note")
         }
-    kept = {name: clips for name, run in runs.items() if (clips := _kept(run, kind))}
+    kept = {name: found for name, run in runs.items() if (found := _kept(run, kind))}
     if not kept:
         return None
     first = next(iter(kept.values()))

@@ -41,6 +41,16 @@ def test_a_peer_a_bundled_model_and_an_export_each_add_one_evaluation():
     assert sum("vae=wan2.2" in line for line in plan_lines(asked, commands=True)) == 1
 
 
+def test_a_reference_is_scored_once_beside_curves_and_is_refused_without_an_evaluation():
+    asked = ask("vit, box:vit", "subsets=[8, 32, 128]")
+    assert [arm_name(cell.arm) for cell in asked.whole.cells].count("box:vit") == 2
+    assert sum(task.sets.get("vae") == "box:vit" for task in asked.whole.tasks.values()) == 1
+    assert any("box:vit" in line for line in plan_lines(asked, commands=True))
+    words = ["videos=toy:balls", "size=mini", "networks=[vit, box:vit]", "sweep=false"]
+    with pytest.raises(ConfigError, match="box:vit: this study has no evaluation"):
+        read(STUDY.with_name("data_size.yaml"), words, seeds=[0], only=None)
+
+
 @pytest.mark.parametrize(
     ("networks", "line"),
     [
