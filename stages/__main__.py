@@ -201,10 +201,9 @@ def _verify_weights(plain: dict[str, Any]) -> None:
     from pvvae import distributed
     from pvvae.run.checkpoints import verify_once
     from pvvae.run.data_seen import value_at
-    from pvvae.run.declarations import interface_of
+    from pvvae.run.declarations import NETWORK_INPUTS, interface_of
     from pvvae.run.folder import is_finished
     from pvvae.run.inputs import inputs_of
-    from pvvae.run.run import NETWORK_INPUTS
 
     def needed() -> list[str]:
         # A resumed VAE that trains all its weights does not read its initial ones.

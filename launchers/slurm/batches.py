@@ -94,7 +94,7 @@ def plan(
         for name, jobs in groups.items()
     }
     order = _in_order(needs) if any(job.array for job in graph.jobs) else list(needs)
-    batches = []
+    batches: list[Batch] = []
     for name in order:
         left = [job for job in groups[name] if not job.done]
         # Slurm limits the indices of an array, so a larger stage becomes several.

@@ -105,7 +105,7 @@ def current_job() -> str:
 def forget_inherited_array() -> None:
     """Drop the variables of an array's task if they are those of the job that submitted this."""
     if {"SLURM_JOB_ID", "SLURM_ARRAY_TASK_ID"} <= os.environ.keys():
-        fields = if_known(lambda: job_fields(os.environ["SLURM_JOB_ID"]), {})
+        fields: dict[str, str] = if_known(lambda: job_fields(os.environ["SLURM_JOB_ID"]), {})
         if fields and "ArrayJobId" not in fields:
             for name in [name for name in os.environ if name.startswith("SLURM_ARRAY_")]:
                 del os.environ[name]

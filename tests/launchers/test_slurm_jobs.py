@@ -10,6 +10,7 @@ import yaml
 from launchers import cli
 from launchers.slurm.nodes import SWITCH
 from launchers.slurm.queue import job_of, read_jobs
+from pvvae.outages import SECONDS_VARIABLE
 from tests.launchers.recipe.conftest import write_videos
 from tests.launchers.slurm_cluster import Cluster, until
 from tests.stages.short import overrides, run_stage
@@ -138,6 +139,40 @@ def test_a_preempted_job_saves_in_its_grace_time_and_goes_on_later(cluster, pace
     cluster.wait(job, "COMPLETED", "FAILED")
     assert f"going on from step {step}\n" in (tmp_path / "log").read_text()
     assert is_whole(run, STEPS)
+
+
+AWAY = """\
+import errno, os
+flush = os.fsync
+def failing(descriptor):
+    is_late = "step_00000010" in os.readlink(f"/proc/self/fd/{descriptor}")
+    if os.environ.get("RANK") == "1" and is_late and os.path.exists(os.environ["AWAY"]):
+        raise OSError(errno.EIO, os.strerror(errno.EIO))
+    flush(descriptor)
+os.fsync = failing
+"""
+"""A plugin with which the second process cannot save step 10, for as long as a file is there."""
+
+
+@pytest.mark.usefixtures("trusted")
+def test_a_job_whose_disk_stays_away_on_one_node_requeues_and_finishes(
+    cluster, paced, slow, tmp_path, monkeypatch
+):
+    slow.unlink()
+    (plugin := tmp_path / "away.py").write_text(AWAY)
+    (away := tmp_path / "away").touch()
+    monkeypatch.setenv("AWAY", str(away))
+    monkeypatch.setenv(SECONDS_VARIABLE, "1")
+    job = submit(cluster, tmp_path, str(paced), f"plugins=[{PACED}, {plugin}]", "steps=20")
+    log = tmp_path / "log"
+    until(lambda: log.exists() and "queued again" in log.read_text(), "the outage", times=3)
+    assert "its storage is unavailable" in log.read_text()
+    assert (tmp_path / "run/.slurm/outages").exists()
+    away.unlink()
+    cluster.start_again(job)
+    until(lambda: cluster.job(job)["JobState"] in ("COMPLETED", "FAILED"), "its end", times=3)
+    assert "going on from step 5\n" in log.read_text()
+    assert is_whole(tmp_path / "run", 20)
 
 
 ON_THE_SECOND = """\
