@@ -9,6 +9,7 @@ from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager, suppress
 from dataclasses import asdict, dataclass, field
 from pathlib import Path
+from types import NoneType
 from typing import Any, BinaryIO
 
 from pvvae.config.reading import expected_form, parse_json, read_object, read_text, read_yaml_text
@@ -181,9 +182,12 @@ def _is_whole(value: Any) -> bool:
 
 
 def _are_numbers(values: Any) -> bool:
-    return isinstance(values, dict) and all(
-        isinstance(value, int | float | None) for value in values.values()
-    )
+    return isinstance(values, dict) and {*map(type, values.values())} <= {
+        int,
+        float,
+        bool,
+        NoneType,
+    }
 
 
 def step_of(line: str) -> int | None:

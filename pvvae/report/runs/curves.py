@@ -332,8 +332,10 @@ def _thinned(points: Sequence[tuple[int, float]] | NDArray[np.float64]) -> list[
     if len(points) > MOST_POINTS:
         points = np.asarray(points, float)
         kept, values = {0, len(points) - 1}, points[:, 1]
-        for part in np.array_split(np.arange(len(points)), MOST_POINTS // 2 - 1):
-            kept.update(part[[values[part].argmin(), values[part].argmax()]].tolist())
+        size = math.ceil(len(values) / (MOST_POINTS // 2 - 1))
+        for first in range(0, len(values), size):
+            part = values[first : first + size]
+            kept.update((first + int(part.argmin()), first + int(part.argmax())))
         points = points[sorted(kept)]
     return [(int(step), float(value)) for step, value in points]
 
@@ -343,7 +345,7 @@ def _points(lines: Sequence[dict[str, Any]], kind: str, name: str) -> list[tuple
     return [
         (line["step"], line[name])
         for line in lines
-        if line["kind"] == kind and isinstance(line.get(name), int | float)
+        if name in line and line["kind"] == kind and isinstance(line[name], int | float)
     ]
 
 
