@@ -31,6 +31,8 @@ _members: dict[type[Any], dict[str, type[Any]]] = {}
 _added: dict[str, dict[tuple[type[Any], str], type[Any]]] = {}
 """By the module of a plugin, the members that importing it has registered."""
 _borrowed: set[type[Any]] = set()
+_imports: dict[type[Any], object] = {}
+"""The spec that each member's module had as it registered. Reloading makes a new one."""
 
 
 def family_in[ConfigClassT: type[Any]](package: str) -> Callable[[ConfigClassT], ConfigClassT]:
@@ -52,7 +54,8 @@ def register[ConfigClassT: type[Any]](
     Raises:
         ValueError: if another class of the family already has the name. The same class may come
             again, since a user can import a file that is also loaded as a plugin, and so may
-            the version of it in a stored copy.
+            the version of it in a stored copy. A cell that runs again, or a module that is
+            reloaded, replaces its earlier classes.
     """
 
     def add(config: ConfigClassT) -> ConfigClassT:
@@ -61,10 +64,12 @@ def register[ConfigClassT: type[Any]](
             _import_members(family)
         taken = _registered(family).get(name, config)
         is_version = are_versions(taken, config) and not taken.__module__.startswith(SHIPPED)
-        if taken is not config and not (is_version or _is_same_source(taken, config)):
+        is_again = is_version or _is_same_source(taken, config) or _is_rerun(taken, config)
+        if taken is not config and not is_again:
             raise ValueError(f"{family.__name__} {name!r} is already in {_place_of(taken)}")
         (_shipped if is_shipped else _members).setdefault(family, {})[name] = config
         config.name = name
+        _imports[config] = getattr(sys.modules.get(config.__module__), "__spec__", None)
         if not is_shipped and inspect.isfunction(inspect.getattr_static(config, "build", None)):
             config.build = _also_on_meta(config.build)
         return config
@@ -105,6 +110,13 @@ def _is_same_source(one: type[Any], other: type[Any]) -> bool:
     file = module_file(one.__module__)
     is_twice = one.__module__ != other.__module__ and file == module_file(other.__module__)
     return is_twice and file is not None and one.__qualname__ == other.__qualname__
+
+
+def _is_rerun(taken: type[Any], config: type[Any]) -> bool:
+    """Whether a class comes from a later execution of the notebook or module of ``taken``."""
+    spec = getattr(sys.modules.get(config.__module__), "__spec__", None)
+    is_later = config.__module__ == "__main__" or _imports.get(taken, spec) is not spec
+    return taken.__module__ == config.__module__ and is_later
 
 
 def module_file(name: str) -> Path | None:

@@ -21,7 +21,7 @@ Those are the core, which imports none of the following:
 - ``report`` shows runs as a page or a table, in the frame and with the plots of ``pages``.
 - ``study`` compares runs over seeds, and fits scaling laws.
 - ``lab`` has the analyses of latents, the probes and the demo.
-- ``runs.py`` reads runs as data frames.
+- ``runs.py`` reads runs as data frames, and ``notebooks.py`` trains with the networks of cells.
 """
 
 import os

@@ -2,14 +2,17 @@
 
 ``load("runs")`` has a row for each run, ``load_metrics("runs")`` one for each line that was logged.
 Both are frames of polars: ``load("runs").write_parquet("runs.parquet")`` keeps one as a file.
-``fit_scaling_law`` fits a law over model size and data to any table of runs.
+``fit_scaling_law`` fits a law over model size and data to any table of runs. ``train`` makes a run.
 """
 
 import difflib
+import functools
 import json
 import math
+import os
 import warnings
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from contextlib import suppress
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
@@ -17,7 +20,12 @@ from pvvae import formats
 from pvvae.config.reading import expected_form, read_object
 from pvvae.errors import ConfigError
 from pvvae.metrics.results import FILE
+from pvvae.notebooks import train as train
 from pvvae.run.folder import is_finished, read_config, read_metrics, runs_below
+from pvvae.study.outcomes import OUTCOMES, arm_name, read_outcome
+from pvvae.study.runs.journal import Journal
+from pvvae.study.spec.expansion import RUNS
+from pvvae.study.spec.variations import SWEEP
 
 if TYPE_CHECKING:
     from polars import DataFrame
@@ -30,31 +38,32 @@ Row = dict[str, Any]
 def load(folder: str | Path) -> DataFrame:
     """All runs at or below ``folder``, a row each, whatever state they are in.
 
-    Columns are ``run`` (the path below ``folder``), ``stage``, ``state`` (finished, unfinished or
-    damaged), ``damage`` (what is wrong with its files), ``step`` and ``started``; then the last
-    value of everything that was logged (``train.mse``, ``held_out.psnr``), every result with its
-    95% interval (``results.psnr``, ``.low``, ``.high``), and every key of the config
-    (``config.optimizer.lr``). What a run does not have is null.
+    Columns are ``run`` (the path below ``folder``), ``row``, ``stage``, ``state`` (finished,
+    unfinished or damaged), ``damage`` (what is wrong with its files), ``step`` and ``started``;
+    then the last value of everything that was logged (``train.mse``, ``held_out.psnr``), every
+    result with its 95% interval (``results.psnr``, ``.low``, ``.high``), and every key of the
+    config (``config.optimizer.lr``). What a run does not have is null.
+
+    In a study, ``row`` names the row that uses the run, or several with `` | `` between them. Runs
+    that the study has superseded, as after an edit, are left out.
 
     Raises:
         ConfigError: if there is no such folder, no run in it, or no polars.
     """
-    top = Path(folder)
-    return _frame(_run(run, top) for run in runs_below(top))
+    return _frame(_run(run, names) for run, names in _named_runs(Path(folder)))
 
 
 def load_metrics(folder: str | Path) -> DataFrame:
     """Every line that the runs at or below ``folder`` logged, in order.
 
-    Columns are ``run``, ``stage``, ``kind`` (train, held_out and others), ``step``, one for each
-    value, and ``times.`` with what depends on the clock. Damaged runs have no lines here; ``load``
-    says what is wrong with them.
+    Columns are ``run``, ``row``, ``stage``, ``kind`` (train, held_out and others), ``step``, one
+    for each value, and ``times.`` with what depends on the clock. Damaged runs have no lines here;
+    ``load`` says what is wrong with them.
 
     Raises:
         ConfigError: if there is no such folder, no run in it, or no polars.
     """
-    top = Path(folder)
-    return _frame(row for run in runs_below(top) for row in _lines(run, top))
+    return _frame(row for run, names in _named_runs(Path(folder)) for row in _lines(run, names))
 
 
 def fit_scaling_law(
@@ -156,8 +165,35 @@ def _positive(table: Any, name: str, *, key: str) -> list[float]:
     return numbers
 
 
-def _run(run: Path, top: Path) -> Row:
-    row: Row = {"run": _name(run, top), "stage": None, "state": "damaged", "damage": None}
+def _named_runs(top: Path) -> Iterator[tuple[Path, Row]]:
+    """The runs below a folder that no study has superseded, with their first two columns."""
+    rows_in = functools.cache(_rows_in)
+    for run in runs_below(top):
+        whole, of_stage = Path(os.path.abspath(run)), dict[str, list[str]]()
+        if whole.parent.parent.name == RUNS:  # in a study, it is FOLDER/runs/STAGE/NAME
+            of_stage = rows_in(whole.parents[2]).get(whole.parent.name, {})
+        is_added = whole.parent.name.endswith(SWEEP)  # a sweep may add runs that are in no plan
+        if not of_stage or whole.name in of_stage or is_added or run == top:
+            name = run.relative_to(top).as_posix() if run != top else run.resolve().name
+            yield run, {"run": name, "row": " | ".join(of_stage.get(whole.name, ())) or None}
+
+
+def _rows_in(study: Path) -> dict[str, dict[str, list[str]]]:
+    """By stage and name, the rows of each run in a study's latest plan or in a valid outcome."""
+    journal, found = Journal(study), dict[str, dict[str, list[str]]]()
+    uses = [(run, journal.rows.get(run, [])) for run in (*journal.planned, *journal.rows)]
+    for path in sorted((study / OUTCOMES).glob("[!.]*.json")):
+        with suppress(ConfigError):  # the study's own command reports it
+            if not (outcome := read_outcome(path)).stale:
+                uses += [(Path(run), [arm_name(outcome.arm)]) for run in outcome.runs.values()]
+    for run, rows in uses:
+        known = found.setdefault(run.parent.name, {}).setdefault(run.name, [])
+        known += [row for row in rows if row not in known]
+    return found
+
+
+def _run(run: Path, names: Row) -> Row:
+    row: Row = {**names, "stage": None, "state": "damaged", "damage": None}
     try:
         config, lines = read_config(run), read_metrics(run)
         row |= {
@@ -174,21 +210,17 @@ def _run(run: Path, top: Path) -> Row:
         return row | {"state": "damaged", "damage": str(error)}
 
 
-def _lines(run: Path, top: Path) -> list[Row]:
+def _lines(run: Path, names: Row) -> list[Row]:
     try:
         stage, lines = read_config(run).get("stage"), read_metrics(run)
     except ConfigError:
         return []
     return [
-        {"run": _name(run, top), "stage": stage, "kind": line["kind"], "step": line["step"]}
+        {**names, "stage": stage, "kind": line["kind"], "step": line["step"]}
         | _flat(_values(line))
         | _flat(line.get("times", {}), "times.")
         for line in lines
     ]
-
-
-def _name(run: Path, top: Path) -> str:
-    return run.relative_to(top).as_posix() if run != top else run.resolve().name
 
 
 def _values(line: Mapping[str, Any]) -> Row:

@@ -15,6 +15,7 @@ from pvvae.config.overrides import write_override
 from pvvae.errors import ConfigError
 from pvvae.run.copies import Snapshot
 from pvvae.run.declarations import interface_of
+from pvvae.study.outcomes import arm_name
 from pvvae.study.runs.gathering import is_done
 from pvvae.study.spec.expansion import Task
 from stages import program
@@ -89,6 +90,12 @@ class StudyGraph(Graph):
         self.asked.keep_counts()
         finished = (task for task in self.asked.whole.tasks.values() if is_done(task))
         self.asked.journal.plan(t.folder for t in (*finished, *self.asked.expansion.tasks.values()))
+        self.asked.journal.name_rows(
+            (Path(run), arm_name(cell.arm))
+            for cell in self.asked.whole.cells
+            for task in cell.runs.values()
+            for run in (task.folder, *(task.sweep.folders if task.sweep else ()))
+        )
         super().get_ready()
 
     def _fresh_command(self) -> str:

@@ -8,6 +8,8 @@ from pvvae import runs as tables
 from pvvae.errors import ConfigError
 from pvvae.files import write_json
 from pvvae.run.folder import read_metrics
+from pvvae.study.outcomes import Outcome, write_outcome
+from pvvae.study.runs.journal import Journal
 from tests.pvvae.report.conftest import write_run, write_runs
 
 
@@ -82,3 +84,21 @@ def test_a_notebook_waits_for_no_network_library():
     code = "import sys, pvvae.runs; print('torch' in sys.modules, 'numpy' in sys.modules)"
     done = subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, check=True)
     assert done.stdout == "False False\n"
+
+
+def test_a_study_has_its_rows_and_none_of_its_superseded_runs(tmp_path):
+    study = tmp_path / "study"
+    names = ("old", "new", "running", "shared", "other_seed")
+    old, new, running, shared, other = (study / "runs/vae" / name for name in names)
+    for run in (old, new, running, shared, other, tmp_path / "alone"):
+        write_run(run, "predictive")
+    for seed, run, stale in ((0, old, "it was edited"), (1, other, "")):
+        moved = {"vae": f"elsewhere/runs/vae/{run.name}"}
+        write_outcome(study, Outcome(arm={"net": "a"}, seed=seed, runs=moved, stale=stale))
+    Journal(study).name_rows([(old, "a")])
+    Journal(study).name_rows([(new, "a"), (running, "b"), (shared, "a"), (shared, "b")])
+    rows = {"new": "a", "running": "b", "shared": "a | b", "other_seed": "a"}
+    for read in (tables.load, tables.load_metrics):
+        found = dict(read(tmp_path).select("run", "row").rows())
+        assert found == {f"study/runs/vae/{k}": row for k, row in rows.items()} | {"alone": None}
+    assert tables.load(old)["run"].to_list() == ["old"]

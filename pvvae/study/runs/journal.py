@@ -22,6 +22,8 @@ BEGAN = "began"
 """The key that marks the start of an attempt in the journal; its value is the run's address."""
 PLANNED = "planned"
 """The key of a line that lists the folders of all runs, relative to the study's folder."""
+ROWS = "rows"
+"""The key of a line that has the names of the rows that use each of those folders."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -58,6 +60,8 @@ class Journal:
         self._cut: set[str] = set()  # those of which an earlier one never did
         self.planned: list[Path] = []
         """The folders of the runs that the study's latest command has planned."""
+        self.rows: dict[Path, list[str]] = {}
+        """The names of the rows that use each run of that plan. Earlier releases stored none."""
         for line in _lines(self._path):
             self._read(line)
         for other, addresses in (shared or {}).items():
@@ -72,6 +76,15 @@ class Journal:
         if (planned := [folder / name for name in names]) != self.planned:
             self.planned = planned
             self._write({PLANNED: names})
+
+    def name_rows(self, uses: Iterable[tuple[Path, str]]) -> None:
+        """Record which row uses which run, unless that is already known."""
+        folder, names = self._path.parent, dict[str, list[str]]()
+        for run, row in dict.fromkeys(uses):
+            names.setdefault(os.path.relpath(run, folder), []).append(row)
+        if (rows := {folder / run: one for run, one in names.items()}) != self.rows:
+            self.rows = rows
+            self._write({ROWS: names})
 
     def begin(self, address: str) -> None:
         """Record the start of an attempt at a run, in memory and on disk."""
@@ -135,6 +148,8 @@ class Journal:
     def _read(self, line: dict[str, Any]) -> None:
         if isinstance(line.get(PLANNED), list):
             self.planned = [self._path.parent / str(name) for name in line[PLANNED]]
+        if isinstance(line.get(ROWS), dict):
+            self.rows = {self._path.parent / run: list(one) for run, one in line[ROWS].items()}
         if BEGAN in line:
             self._begin(line[BEGAN])
             return
