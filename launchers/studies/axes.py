@@ -102,7 +102,8 @@ def check_law(study: DeclaredStudy, keys: Mapping[str, Any]) -> None:
         name = next((one for one in names if one.endswith(".yaml")), "vit")
         raise ConfigError(
             f"networks: a joint law is of one network; give backbone={name}, which takes one of "
-            f"ours or a YAML file, or compare networks with configs/studies/{SCALING}.yaml"
+            "ours, or a YAML file that size= does not scale, or compare networks with "
+            f"configs/studies/{SCALING}.yaml"
         )
 
 
