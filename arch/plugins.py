@@ -148,7 +148,7 @@ def is_reserved(name: str) -> bool:
 
 def file_at(place: Path) -> Path | None:
     """The file that is executed for the module or package at a path without an ending."""
-    files = (place / "__init__.py", *(f"{place}{end}" for end in (*EXTENSION_SUFFIXES, ".py")))
+    files = (f"{place}{end}" for end in ("/__init__.py", *EXTENSION_SUFFIXES, ".py"))
     return next((Path(file) for file in files if os.path.isfile(file)), None)
 
 

@@ -219,7 +219,7 @@ def files_of(classes: Iterable[type[Any]], *, any_file: bool = False) -> list[Pa
     left = {
         one for one in classes if "name" in vars(one) and not one.__module__.startswith(SHIPPED)
     }
-    names = []
+    names: list[str] = []
     for name, members in _added.items():
         own = {one for one in left if one in members.values() or one.__module__ == name}
         names, left = names + [name] * bool(own), left - own

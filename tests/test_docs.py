@@ -15,7 +15,7 @@ NAMED = re.compile(rf"`((?:{ROOMS})/[\w./-]*|[\w./-]+\.(?:md|py|sbatch|sh))`")
 BASES = (Path(), Path("docs"), Path("pvvae"))
 """What a path may be relative to, apart from the folder of the file named before it."""
 ELSEWHERE = {"arch/unet.py", "configs/tiny/unet/backbone.yaml", "stages/NAME.py", "table.md"}
-ELSEWHERE |= {"change.py", "renoise.py"}
+ELSEWHERE |= {"change.py", "renoise.py", "blocks.py", "patches.py", "mine.yaml"}
 """Files of the reader's own, and of a run."""
 
 

@@ -50,7 +50,7 @@ class Snapshot:
             if any(file.is_relative_to(place) or file.with_suffix("") == place for file in files)
         }
         inside = (*files, *places, *places.values(), *(one.root / "_" for _, one in found))
-        self._origin = Path(os.path.commonpath([path.parent for path in inside] or [os.sep]))
+        self._origin = Path(os.path.commonpath([path.parent for path in inside] or [Path(os.sep)]))
         self.originals = {file: source_of(file) for file in sorted(files)}
         """Where each of the user's files is read from."""
         self._sources = {self._name(file): source for file, source in self.originals.items()}

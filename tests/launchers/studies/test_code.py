@@ -4,6 +4,7 @@ from pathlib import Path
 
 import pytest
 
+from arch import registry
 from launchers.studies.code import StudyCode
 from launchers.studies.request import read
 from pvvae.files import write_json, write_text
@@ -35,6 +36,38 @@ def test_an_edit_of_a_plugins_module_changes_all_seeds_of_its_row(ask, blocks):
     before = addresses(ask())
     blocks.write_text("scale = 2")
     assert changed(before, ask()) == ["+ predictive, seed 0", "+ predictive, seed 1"]
+
+
+LOSS = """
+import importlib
+from dataclasses import dataclass
+from arch.registry import register
+from pvvae.vae.plugins import LatentMask, MaskingConfig
+
+@register(MaskingConfig, __package__.rpartition(".")[2])
+@dataclass(frozen=True, kw_only=True)
+class Mask(MaskingConfig):
+    kind: str = "blocks"
+
+    def draw(self, grid, draws):
+        importlib.import_module(f".{self.kind}", __package__)
+        return LatentMask()
+"""
+
+
+def test_of_two_packages_with_computed_imports_an_edit_changes_the_rows_of_one(
+    ask, plain, tmp_path, monkeypatch
+):
+    registry.discover()
+    monkeypatch.setattr(registry, "_members", {k: dict(v) for k, v in registry._members.items()})
+    for name in ("first", "second"):
+        for file, text in {"__init__": "from . import mask", "mask": LOSS, "blocks": ""}.items():
+            write_text(tmp_path / name / f"{file}.py", text)
+        plain["factors"]["objective"][name] = {"vae": {"objective.masking": {"name": name}}}
+    plain |= {"plugins": ["first", "second"], "seeds": [0]}
+    before = addresses(ask())
+    (tmp_path / "second/blocks.py").write_text("scale = 2")
+    assert changed(before, ask()) == ["second, seed 0"]
 
 
 def test_a_study_of_release_0_9_keeps_its_hashes_until_the_next_edit(ask, blocks, monkeypatch):

@@ -1,5 +1,6 @@
 """docs/own-network.md works as it is written, whenever the network's files are edited."""
 
+import json
 import re
 import shlex
 import shutil
@@ -9,6 +10,7 @@ from pathlib import Path
 
 import pytest
 import torch
+import yaml
 
 from arch import registry
 from launchers import cli
@@ -170,6 +172,25 @@ def test_a_run_resumes_from_its_copy_unless_the_edit_is_accepted(config):
     assert stage(*words, "run=run", "steps=4", accepted).returncode == 0
     assert losses("run")[:3] == losses("whole")[:3] and losses("run") != losses("whole")
     assert activations(load_vae(Path("run"))) == {"GELU"}
+
+
+def test_a_metric_that_is_added_after_an_edit_scores_the_code_that_was_trained(config, unseen):
+    def scores(run, *words):
+        keys = ("vae=run", f"clips={unseen}", "height=32", "width=48", "num=2", "controls=false")
+        ended = stage(
+            "configs/shared/evaluate_reconstruction.yaml", *keys, "train=null", f"run={run}", *words
+        )
+        assert ended.returncode == 0, ended.stderr
+        return json.loads(Path(run, "results.json").read_text())["metrics"]
+
+    assert stage(config, *NETWORK, "run=run").returncode == 0
+    before = scores("before")
+    edit("blocks.py", "SiLU", "Sigmoid")
+    Path("edges.py").write_text(block("evaluation.md", "Add a metric", "python"))
+    metrics = yaml.safe_load(block("evaluation.md", "Add a metric", "yaml"))["metrics"]
+    added = ("plugins=[patches.py, edges.py]", f"metrics={json.dumps(metrics)}")
+    after = scores("after", *added)
+    assert after["psnr"] == before["psnr"] and after.keys() > before.keys()
 
 
 def test_an_export_from_someone_else_needs_consent(config, monkeypatch):
