@@ -84,10 +84,11 @@ def read_variables(typed: Mapping[str, str], keys: Mapping[str, Any] | None = No
         raise ConfigError(
             f"text: must be true or false, got {quoted(text)}; name an encoder as text.model=..."
         )
-    if text.lower() == "true" and "videos" not in typed:
-        raise ConfigError("text: the paper's data has no captions; add videos=DIR")
     optimizer, on_balls = typed.get("optimizer"), balls.names_balls(typed.get("videos"))
     adamw = dotted(expanded(keys or {}, {"stage": None})).get("optimizer.name", optimizer) == PAPERS
+    files = SizeFiles.read(size, on_balls=on_balls, adamw=adamw)
+    if text.lower() == "true" and "videos" not in typed and not files.size.overfit:
+        raise ConfigError("text: the paper's data has no captions; add videos=DIR")
     latent = latent_label(typed[LATENT]) if LATENT in typed else None
     resolution = read_resolution(typed[RESOLUTION]) if RESOLUTION in typed else None
     labels = [size_label(size), PAPERS * (adamw and size == "overfit"), latent]
@@ -96,7 +97,7 @@ def read_variables(typed: Mapping[str, str], keys: Mapping[str, Any] | None = No
     return Variables(
         typed=typed,
         keys=keys or {},
-        size_files=SizeFiles.read(size, on_balls=on_balls, adamw=adamw),
+        size_files=files,
         latent=latent,
         resolution=resolution,
         on_balls=on_balls,
