@@ -135,7 +135,7 @@ def _texts(value: Any) -> Iterator[str]:
 
 def _plugins_for(plain: Mapping[str, Any], run: Path) -> list[str]:
     """The files that define what this process has registered under the config's names."""
-    names, files, in_cells = set(_texts(plain)), [], []
+    names, files, in_cells = set(_texts(plain)), list[Path](), []
     for (_, name), kind in registry.added().items():
         if name in names and kind.__module__ == "__main__":
             in_cells.append(kind)

@@ -89,6 +89,8 @@ def debug(
             examination.repeat(step - 1, since=saved.step if saved else 0)
     except _RaisedError:
         pass
+    if examination.slow:  # it may be meant to be, so it is no problem
+        print(f"\nCheck why so much time goes to {_listed(examination.slow)}.")
     return examination.problems
 
 
@@ -118,6 +120,7 @@ class Examination:
     def __init__(self, subject: Subject, *, depth: int | None) -> None:
         self._subject, self._depth = subject, depth
         self.problems: list[str] = []
+        self.slow: list[str] = []
         self._is_finite = True
         self._moved: set[str] = set()
         """The parameters that have had a gradient other than 0."""
@@ -129,14 +132,21 @@ class Examination:
         first, *others = subject.different_steps()
         batches = subject.batches(first)
         self._table(first, batches, resting)
-        for step in others:
-            if self._is_finite:
-                self._step(step, subject.batches(step), resting)
+        self._try(others, resting)
         self._name_unused()
         if isinstance(config, VAETrainingConfig):
             self._check_encoder(config)
         if overfit and self._is_finite:
             self._overfit(first, batches, steps=overfit)
+        if overfit >= WARMUP and self._is_finite:  # a branch that starts at zero has opened by now
+            if self._still():  # some work only on other steps, such as those that withhold frames
+                self._try(others * 2, _with_rates(config, part=1.0))
+            self._name_still()
+
+    def _try(self, steps: Sequence[int], config: Training) -> None:
+        for step in steps:
+            if self._is_finite:
+                self._step(step, self._subject.batches(step), config)
 
     def repeat(self, step: int, *, since: int) -> None:
         """Train from step ``since`` as the run did, and examine ``step``; both count from 0."""
@@ -189,7 +199,8 @@ class Examination:
         slowest = ", ".join(f"{name} ({share:.0%})" for name, share in own_shares(seconds)[:3])
         print(f"Without their children, the slowest are {slowest}.", flush=True)
         if slow:
-            names, share = _listed([name for name, _ in slow]), sum(share for _, share in slow)
+            self.slow = [name for name, _ in slow]
+            names, share = _listed(self.slow), sum(share for _, share in slow)
             print(f"\nslow: {share:.0%} of the time goes to {names}, far more than to any other.")
         if fault:
             self._problem(fault)
@@ -286,17 +297,17 @@ class Examination:
             print(f"\n{line}")
         else:
             self._problem(line)
-        if len(losses) >= WARMUP:  # a branch that starts at zero has opened by now
-            self._name_still()
 
-    def _name_still(self) -> None:
-        """Name the modules that have had only gradients of 0. A single bias may do so rightly."""
+    def _still(self) -> list[str]:
+        """The parameters of modules with only gradients of 0 so far. A single bias may have so."""
         subject = self._subject
         owners = {name.rpartition(".")[0] for name in self._moved}
         trained = [name for name in subject.squares() if not name.startswith("discriminator.")]
         unused = subject.unused()
-        still = [n for n in trained if n.rpartition(".")[0] not in owners and n not in unused]
-        if still:
+        return [n for n in trained if n.rpartition(".")[0] not in owners and n not in unused]
+
+    def _name_still(self) -> None:
+        if self._is_finite and (still := self._still()):
             self._problem(
                 f"{len(still)} parameters had a gradient of exactly 0 at every step: "
                 f"{_listed(still)}. Look for a factor of 0, rounding or a saturated activation."

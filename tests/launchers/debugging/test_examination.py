@@ -117,6 +117,7 @@ def test_gradients_that_stay_zero_or_miss_the_latents_are_named(debug):
 def test_a_slow_module_is_named_even_below_the_tables_depth(debug):
     status, said = debug("backbone.fault=slow", "--depth", "0")
     assert status == 0
+    assert "Check why so much time goes to encoder.faulty." in said
     assert re.search(r"slow: \d\d% of the time goes to encoder.faulty, far more", said)
     assert float(row_of(said, "encoder.faulty")[5].rstrip("%")) > 90
     assert "encoder.sound " not in said.partition("Without their children")[0]
@@ -142,6 +143,13 @@ def test_our_backbones_raise_no_alarm_with_their_gan(debug, shards, tmp_path, ar
     status, said = debug(*words, "init=null", "--overfit", "12", config=config)
     assert (status, "slow:" in said) == (0, False)
     assert row_of(said, "discriminator")[2] == "2"
+
+
+def test_a_branch_that_works_only_on_withheld_frames_raises_no_alarm(debug, shards):
+    words = (f"data.train={shards}/train", "init=null", "objective.weight_lpips=0")
+    small = "data.buckets=[{frames: 9, height: 32, width: 32, batch: 2}]"
+    status, said = debug(*words, small, "--overfit", "10", config=CONFIGS / "lapped/cpu/cnn.yaml")
+    assert (status, "decoder.predictor" in said) == (0, True)
 
 
 def test_a_size_gives_latte_the_latents_that_its_pipeline_will_make(debug, tmp_path):

@@ -17,6 +17,7 @@ from launchers import cli
 from launchers.slurm.queue import JOBS, read_jobs
 from launchers.studies import local
 from launchers.studies.attempt import Ended
+from pvvae import runs
 from pvvae.autoencoder import Autoencoder
 from pvvae.errors import ConfigError
 from pvvae.pretrained.runs import load_vae
@@ -100,6 +101,8 @@ def test_the_page_works_with_an_edit_between_two_seeds(monkeypatch, tmp_path, to
 
     assert cli.main([*STUDY, "--seeds", "2", "--only", "silu"]) == 0
     assert vaes()["mine (silu)"] == ["SiLU"] * 3
+    rows = runs.load(FOLDER).filter(stage="predictive")["row"].to_list()
+    assert (rows.count("mine"), rows.count("mine (silu)")) == (2, 3)
 
     Path("blocks.py").unlink()
     run = shutil.move(kept[0].runs["vae"], tmp_path / "moved")
