@@ -1,4 +1,4 @@
-"""The networks of diffusers in examples/ train as they are written."""
+"""The networks of diffusers in docs/examples/ train as they are written."""
 
 import pytest
 import torch
@@ -12,7 +12,7 @@ from tests.support.processes import ROOT
 
 pytestmark = pytest.mark.usefixtures("group")
 
-EXAMPLES = sorted((ROOT / "examples").glob("*.yaml"))
+EXAMPLES = sorted((ROOT / "docs/examples").glob("*.yaml"))
 SHORT = (
     *("steps=6", "optimizer.warmup=0", "data.slots=1", "objective.weight_lpips=0"),
     *("objective.gan_start=4", "objective.drop=sample", "discriminator.layers=1"),

@@ -1,5 +1,5 @@
 # LTX-Video's VAE from diffusers, narrow enough for a CPU.
-# Run: pvvae train examples/ltx.yaml data.train=DIR/train data.held_out=DIR/held_out
+# Run: pvvae train docs/examples/ltx.yaml data.train=DIR/train data.held_out=DIR/held_out
 extends: [configs/tiny/shared/predictive.yaml, configs/tiny/discriminator/patchgan3d.yaml]
 plugins: [ltx.py]
 run: runs/examples/ltx

@@ -1,5 +1,5 @@
 # CogVideoX's VAE from diffusers, narrow enough for a CPU.
-# Run: pvvae train examples/cogvideox.yaml data.train=DIR/train data.held_out=DIR/held_out
+# Run: pvvae train docs/examples/cogvideox.yaml data.train=DIR/train data.held_out=DIR/held_out
 extends: [configs/tiny/shared/predictive.yaml, configs/tiny/discriminator/patchgan3d.yaml]
 plugins: [cogvideox.py]
 run: runs/examples/cogvideox

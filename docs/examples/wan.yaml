@@ -1,5 +1,5 @@
 # Wan's VAE from diffusers, narrow enough for a CPU.
-# Run: pvvae train examples/wan.yaml data.train=DIR/train data.held_out=DIR/held_out
+# Run: pvvae train docs/examples/wan.yaml data.train=DIR/train data.held_out=DIR/held_out
 extends: [configs/tiny/shared/predictive.yaml, configs/tiny/discriminator/patchgan3d.yaml]
 plugins: [wan.py]
 run: runs/examples/wan
