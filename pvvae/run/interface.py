@@ -25,6 +25,9 @@ VAES: tuple[Output, ...] = ("image_vae", "video_vae", "decoder")
 NETWORKS: tuple[Output, ...] = (*VAES, "denoiser")
 DECLARED: dict[str, Interface] = {}
 """The interfaces of the stages that this process has imported, by stage name."""
+CLIP_SEED = "clip_seed"
+DRAWING: set[str] = set()
+"""Those of them whose seed draws the clips that are scored, unless their ``CLIP_SEED`` is set."""
 
 
 @dataclass(frozen=True)
@@ -94,9 +97,12 @@ class Interface:
     def __call__[ConfigClassT: type[Any]](self, config: ConfigClassT) -> ConfigClassT:
         """Declare this as the interface of the stage that ``config`` configures."""
         needed = {key.partition(".")[0] for key in self.inputs} | {"steps" * self.trains}
-        if missing := needed - {"", *(one.name for one in fields(config))}:
+        keys = {one.name for one in fields(config)}
+        if missing := needed - {"", *keys}:
             raise ValueError(f"this interface needs the key {min(missing)!r}; add it to the Config")
         DECLARED[file_name(config)] = self
+        if CLIP_SEED in keys:
+            DRAWING.add(file_name(config))
         return config
 
 

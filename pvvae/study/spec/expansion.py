@@ -15,8 +15,10 @@ from typing import Any
 
 from pvvae.errors import ConfigError
 from pvvae.run.data_seen import value_at
+from pvvae.run.declarations import interface_of
 from pvvae.run.folder import is_run
 from pvvae.run.inputs import MODULES, changed_inputs, recorded_modules
+from pvvae.run.interface import CLIP_SEED, DRAWING
 from pvvae.run.resume import FREE_KEYS, FREE_WITHIN, bound
 from pvvae.run.scored import SCORE_ON
 from pvvae.stored.hashes import without_later_keys
@@ -52,12 +54,6 @@ FindRun = Callable[[Mapping[str, Any]], Path | None]
 """The folder of a finished run of a config, with its seed and inputs, that was made elsewhere."""
 ASSUMED = "assumed"
 """In a resolved config, lists the denoiser's keys that depend on latents yet to be extracted."""
-CLIP_SEED = "clip_seed"
-DRAWING = (
-    *("evaluate_reconstruction", "evaluate_generation", "evaluate_scenes"),
-    *("evaluate_shape_futures", "show_clips", "add_camera_motion"),
-)
-"""The stages in which the seed would draw the clips that are scored, but for ``CLIP_SEED``."""
 
 
 def without_assumed(plain: Mapping[str, Any]) -> dict[str, Any]:
@@ -249,10 +245,10 @@ class _Expander:
         """A trained model in the baseline's evaluation, which runs once for all seeds."""
         stage, arm = str(self._study.reconstructing), self._study.arm({})
         sets, runs = self._sets_of(arm, stage), dict[str, Task]()
-        if (kind := self._resolve(stage, sets).get("stage")) != "evaluate_reconstruction":
+        if interface_of(plain := self._resolve(stage, sets)).output != "reconstruction_scores":
             raise ConfigError(
                 f"references: are scored by evaluate_reconstruction, but stage {stage!r} is "
-                f"{kind}; list a PSNR of such a stage first under `measures`"
+                f"{plain.get('stage')}; list a PSNR of such a stage first under `measures`"
             )
         sets = sets | {"predictor": None, "controls": False, "train": None}
         sets["vae"] = self._study.references[name]
