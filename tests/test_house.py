@@ -30,6 +30,8 @@ FOR_USERS = {
     "status_printer": "tqdm calls it",
     "strided_queries": "docs/analysis.md: probes of one's own",
     "tracking_means": "docs/analysis.md: probes of one's own",
+    "visit_Import": "ast calls it",
+    "visit_ImportFrom": "ast calls it",
 }
 """Names that no source of ours mentions again, and who uses them."""
 OFFERED = ("pvvae/autoencoder", "pvvae/diffusers", "pvvae/runs.py")

@@ -91,10 +91,10 @@ class StudyGraph(Graph):
         finished = (task for task in self.asked.whole.tasks.values() if is_done(task))
         self.asked.journal.plan(t.folder for t in (*finished, *self.asked.expansion.tasks.values()))
         self.asked.journal.name_rows(
-            (Path(run), arm_name(cell.arm))
+            (run, arm_name(cell.arm))
             for cell in self.asked.whole.cells
             for task in cell.runs.values()
-            for run in (task.folder, *(task.sweep.folders if task.sweep else ()))
+            for run in (task.folder, *map(Path, task.sweep.folders if task.sweep else ()))
         )
         super().get_ready()
 

@@ -8,7 +8,7 @@ from contextlib import suppress
 import pytest
 
 from launchers import cli
-from pvvae import outages
+from pvvae import engine, outages
 from pvvae.data.shards.index import ShardIndex
 from pvvae.outages import OUTAGE, OutageError
 from pvvae.run import checkpoints
@@ -59,7 +59,7 @@ def test_a_lasting_outage_ends_a_stage_with_its_own_status_and_the_same_command_
 ):
     run = tmp_path / "image_pretrain"
     monkeypatch.setenv(outages.SECONDS_VARIABLE, "0")
-    monkeypatch.setattr("pvvae.engine.stop", lambda: None)  # other tests need the group
+    monkeypatch.setattr(engine, "stop", lambda: None)  # other tests need the group
     monkeypatch.setattr(stage_program, "keep_freed_memory", lambda: None)
     disk = Outages(monkeypatch)
     disk.fails = {

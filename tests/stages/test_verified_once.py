@@ -5,7 +5,7 @@ from collections import Counter
 
 import pytest
 
-from pvvae import distributed
+from pvvae import distributed, engine
 from pvvae.run import checkpoints
 from pvvae.run.folder import checkpoint_folders
 from pvvae.vae.trainer import VAETrainer
@@ -46,7 +46,7 @@ def test_init_is_hashed_once_and_on_resuming_only_for_a_frozen_encoder(
         assert stage_program.main([config, *words, f"init={first}"]) == 0
         return max((n for path, n in hashed.items() if first in path.parents), default=0)
 
-    monkeypatch.setattr("pvvae.engine.stop", lambda: None)  # other tests need the group
+    monkeypatch.setattr(engine, "stop", lambda: None)  # other tests need the group
     monkeypatch.setattr(stage_program, "keep_freed_memory", lambda: None)
     assert times_hashed("whole") == 1
     with monkeypatch.context() as patch:

@@ -12,9 +12,8 @@ from pvvae.errors import ConfigError
 from pvvae.study.answerable import shortcomings
 from pvvae.study.outcomes import read_outcomes
 from pvvae.study.runs.network_facts import facts_of, row_facts
-from tests.launchers.studies.own_network import edit, write_example, written
+from tests.launchers.studies.own_network import SHORT, edit, study, write_example, written
 from tests.launchers.studies.shipped import cells
-from tests.launchers.studies.test_networks import SHORT, study
 from tests.launchers.studies.waves import write_waves
 from tests.support.tiny import CONFIGS
 

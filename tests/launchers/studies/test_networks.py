@@ -17,13 +17,19 @@ from pvvae.errors import ConfigError
 from pvvae.run.folder import read_metrics
 from pvvae.study.outcomes import read_outcomes
 from pvvae.study.runs.network_facts import row_facts
-from tests.launchers.studies.own_network import block, edit, write_example, written
+from tests.launchers.studies.own_network import (
+    SHORT,
+    STUDY,
+    block,
+    edit,
+    study,
+    write_example,
+    written,
+)
 from tests.launchers.studies.shipped import cells
 from tests.launchers.studies.waves import write_waves
-from tests.support.processes import run_python
 from tests.support.tiny import CONFIGS
 
-STUDY = CONFIGS / "studies/backbones.yaml"
 BALLS = ("videos=toy:balls", "size=mini", "sweep=false")
 SUBCLASS = """
 from dataclasses import dataclass
@@ -246,34 +252,6 @@ def test_a_wrong_key_of_the_command_is_not_blamed_on_the_networks_file(uncounted
 
 
 # --- Real runs
-
-SHORT = (
-    *("size=tiny", "seeds=[0]", "--pilot", "height=32", "width=32", "num=2", "held_out.clips=2"),
-    *("held_out.height=32", "held_out.width=32", "objective.weight_lpips=0", "steps=4"),
-    "images.data.buckets=[{frames: 1, height: 32, width: 32, batch: 2}]",
-    "vae.data.buckets=[{frames: 17, height: 32, width: 32, batch: 1}]",
-    *("optimizer.warmup=1", "loop.log_every=1", "discriminator=null", "fvd_side=32"),
-    *("artefact_clips=0", "objective.weight_gan=0", "loop.on_collapse=ignore"),
-)
-IN_ONE_PROCESS = """
-import sys, pytest
-from launchers import cli
-from pvvae.engine import start
-from tests.launchers.studies.in_process import run_in_this_process
-from tests.pvvae.metrics.small_i3d import small_i3d
-run_in_this_process(pytest.MonkeyPatch())
-start()
-with small_i3d():
-    sys.exit(cli.main(sys.argv[1:]))
-"""
-
-
-def study(*words, status=0):
-    """Run the command in a new process, which imports the plugin as it is now."""
-    words = ["-c", IN_ONE_PROCESS, *map(str, words)]
-    ended = run_python(words, folder=Path.cwd(), env={"OMP_NUM_THREADS": "1"})
-    assert ended.returncode == status, ended.stdout + ended.stderr
-    return ended.stdout + ended.stderr
 
 
 @pytest.mark.matrix

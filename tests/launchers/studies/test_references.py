@@ -14,7 +14,7 @@ from pvvae.errors import ConfigError
 from pvvae.pretrained.box import SHIPPED
 from pvvae.study.outcomes import arm_name, is_reference, read_outcomes
 from tests.launchers.studies.in_process import run_in_this_process
-from tests.launchers.studies.test_networks import SHORT, STUDY
+from tests.launchers.studies.own_network import SHORT, STUDY
 from tests.launchers.studies.waves import write_waves
 from tests.pvvae.metrics.small_i3d import small_i3d
 

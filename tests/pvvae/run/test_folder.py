@@ -6,6 +6,7 @@ from pathlib import Path
 import pytest
 
 from pvvae.errors import ConfigError
+from pvvae.run import folder as run_folder
 from pvvae.run.folder import NewestMetrics, read_metrics
 
 LINES = [
@@ -44,8 +45,8 @@ def test_a_damaged_line_anywhere_is_named(tmp_path: Path) -> None:
 
 def test_a_long_log_is_read_once_and_again_after_it_was_rewound(tmp_path, monkeypatch):
     monkeypatch.setenv("PVVAE_CACHE", str(tmp_path / "cache"))
-    monkeypatch.setattr("pvvae.run.folder.LONG_LOG", 1)
-    monkeypatch.setattr("pvvae.run.folder.ENDS", 20)
+    monkeypatch.setattr(run_folder, "LONG_LOG", 1)
+    monkeypatch.setattr(run_folder, "ENDS", 20)
     write(tmp_path)
     first, log = NewestMetrics.read(tmp_path), tmp_path / "metrics.jsonl"
     more = {"step": 3, "kind": "train", "skipped": 4}

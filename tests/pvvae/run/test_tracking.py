@@ -278,7 +278,7 @@ def test_wandbs_variables_count_unless_a_key_is_set_or_the_run_has_begun(tmp_pat
 
 def test_a_finished_run_that_is_launched_again_opens_no_tracker(tmp_path, monkeypatch):
     opened = mock.Mock()
-    monkeypatch.setattr("pvvae.run.tracking._Wandb", opened)
+    monkeypatch.setattr(tracking, "_Wandb", opened)
     config = RunConfig(run=str(tmp_path / "run"), tracking=TrackingConfig(wandb="offline"))
     for _ in range(2):
         with Run(config) as run:

@@ -11,6 +11,7 @@ import pytest
 
 from pvvae.study.analysis import analyse
 from pvvae.study.outcomes import REFERENCE, Outcome
+from pvvae.study.pages import pictures
 from pvvae.study.pages.page import write_study_page
 from pvvae.study.pages.pictures import Shown, picture_plots
 from pvvae.study.pages.tables import further_grids, means_grid
@@ -176,7 +177,7 @@ def test_each_rows_samples_are_those_that_its_evaluation_ranked(monkeypatch):
         (scores := Path(one.runs["generated"])).mkdir(parents=True)
         ranks = {"median": 1, "last": row}
         (scores / "results.json").write_text(json.dumps({"ranked_samples": ranks}))
-    monkeypatch.setattr("pvvae.study.pages.pictures._plot", lambda name, shown, caption: shown)
+    monkeypatch.setattr(pictures, "_plot", lambda name, shown, caption: shown)
     (shown,) = picture_plots(analyse(STUDY, found))
     assert [[clip.max() for clip in one.made.values()] for one in shown] == [[1, 1], [0, 2]]
 
