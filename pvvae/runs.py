@@ -167,20 +167,21 @@ def _positive(table: Any, name: str, *, key: str) -> list[float]:
 
 def _named_runs(top: Path) -> Iterator[tuple[Path, Row]]:
     """The runs below a folder that no study has superseded, with their first two columns."""
-    rows_in = functools.cache(_rows_in)
+    rows_in, journal_of = functools.cache(_rows_in), functools.cache(Journal)
     for run in runs_below(top):
-        whole, of_stage = Path(os.path.abspath(run)), dict[str, list[str]]()
+        whole, of_stage, is_added = Path(os.path.abspath(run)), dict[str, list[str]](), False
         if whole.parent.parent.name == RUNS:  # in a study, it is FOLDER/runs/STAGE/NAME
-            of_stage = rows_in(whole.parents[2]).get(whole.parent.name, {})
-        is_added = whole.parent.name.endswith(SWEEP)  # a sweep may add runs that are in no plan
+            journal = journal_of(whole.parents[2])
+            of_stage = rows_in(whole.parents[2], journal).get(whole.parent.name, {})
+            is_added = whole.parent.name.endswith(SWEEP) and whole not in journal.superseded
         if not of_stage or whole.name in of_stage or is_added or run == top:
             name = run.relative_to(top).as_posix() if run != top else run.resolve().name
             yield run, {"run": name, "row": " | ".join(of_stage.get(whole.name, ())) or None}
 
 
-def _rows_in(study: Path) -> dict[str, dict[str, list[str]]]:
+def _rows_in(study: Path, journal: Journal) -> dict[str, dict[str, list[str]]]:
     """By stage and name, the rows of each run in a study's latest plan or in a valid outcome."""
-    journal, found = Journal(study), dict[str, dict[str, list[str]]]()
+    found = dict[str, dict[str, list[str]]]()
     uses = [(run, journal.rows.get(run, [])) for run in (*journal.planned, *journal.rows)]
     for path in sorted((study / OUTCOMES).glob("[!.]*.json")):
         with suppress(ConfigError):  # the study's own command reports it

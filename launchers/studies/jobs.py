@@ -3,7 +3,7 @@
 import itertools
 from contextlib import suppress
 from dataclasses import dataclass, replace
-from functools import cached_property
+from functools import cache, cached_property
 from pathlib import Path
 
 from launchers.jobs.command import ConsoleCommand, StageCommand, typed
@@ -17,7 +17,9 @@ from pvvae.run.copies import Snapshot
 from pvvae.run.declarations import interface_of
 from pvvae.study.outcomes import arm_name
 from pvvae.study.runs.gathering import is_done
-from pvvae.study.spec.expansion import Task
+from pvvae.study.runs.rate_choice import sweep_runs
+from pvvae.study.spec.expansion import RUNS, Task
+from pvvae.study.spec.variations import SWEEP
 from stages import program
 
 
@@ -90,12 +92,14 @@ class StudyGraph(Graph):
         self.asked.keep_counts()
         finished = (task for task in self.asked.whole.tasks.values() if is_done(task))
         self.asked.journal.plan(t.folder for t in (*finished, *self.asked.expansion.tasks.values()))
-        self.asked.journal.name_rows(
-            (run, arm_name(cell.arm))
+        of_sweep = cache(lambda sweep: sweep_runs(sweep, self.asked.journal))
+        uses = (
+            (run.folder, arm_name(cell.arm))
             for cell in self.asked.whole.cells
             for task in cell.runs.values()
-            for run in (task.folder, *map(Path, task.sweep.folders if task.sweep else ()))
+            for run in (task, *(of_sweep(task.sweep) if task.sweep else ()))
         )
+        self.asked.journal.name_rows(uses, swept=self.asked.folder.glob(f"{RUNS}/*{SWEEP}/*"))
         super().get_ready()
 
     def _fresh_command(self) -> str:

@@ -1,5 +1,6 @@
 import subprocess
 import sys
+from pathlib import Path
 
 import polars
 import pytest
@@ -10,6 +11,7 @@ from pvvae.files import write_json
 from pvvae.run.folder import read_metrics
 from pvvae.study.outcomes import Outcome, write_outcome
 from pvvae.study.runs.journal import Journal
+from pvvae.study.spec.variations import SWEEP
 from tests.pvvae.report.conftest import write_run, write_runs
 
 
@@ -102,3 +104,14 @@ def test_a_study_has_its_rows_and_none_of_its_superseded_runs(tmp_path):
         found = dict(read(tmp_path).select("run", "row").rows())
         assert found == {f"study/runs/vae/{k}": row for k, row in rows.items()} | {"alone": None}
     assert tables.load(old)["run"].to_list() == ["old"]
+
+
+def test_a_sweep_keeps_the_runs_that_it_has_added_but_not_those_from_before_an_edit(tmp_path):
+    old, grid, added = (
+        tmp_path / "runs" / f"vae{SWEEP}" / name for name in ("old", "grid", "added")
+    )
+    write_run(old, "predictive")
+    Journal(tmp_path).name_rows([(grid, "a")], swept=[old])
+    for run in (grid, added):
+        write_run(run, "predictive")
+    assert [Path(run).name for run in tables.load(tmp_path)["run"]] == ["added", "grid"]

@@ -22,8 +22,8 @@ BEGAN = "began"
 """The key that marks the start of an attempt in the journal; its value is the run's address."""
 PLANNED = "planned"
 """The key of a line that lists the folders of all runs, relative to the study's folder."""
-ROWS = "rows"
-"""The key of a line that has the names of the rows that use each of those folders."""
+ROWS, SUPERSEDED = "rows", "superseded"
+"""The keys of a line that says which rows use each of those folders, and which ones none uses."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -62,6 +62,8 @@ class Journal:
         """The folders of the runs that the study's latest command has planned."""
         self.rows: dict[Path, list[str]] = {}
         """The names of the rows that use each run of that plan. Earlier releases stored none."""
+        self.superseded: list[Path] = []
+        """The runs of sweeps that no row used then. A sweep may since have added others."""
         for line in _lines(self._path):
             self._read(line)
         for other, addresses in (shared or {}).items():
@@ -77,14 +79,16 @@ class Journal:
             self.planned = planned
             self._write({PLANNED: names})
 
-    def name_rows(self, uses: Iterable[tuple[Path, str]]) -> None:
-        """Record which row uses which run, unless that is already known."""
+    def name_rows(self, uses: Iterable[tuple[Path, str]], *, swept: Iterable[Path] = ()) -> None:
+        """Record which row uses which run, and which of the runs ``swept`` none does."""
         folder, names = self._path.parent, dict[str, list[str]]()
         for run, row in dict.fromkeys(uses):
             names.setdefault(os.path.relpath(run, folder), []).append(row)
         if (rows := {folder / run: one for run, one in names.items()}) != self.rows:
             self.rows = rows
-            self._write({ROWS: names})
+            self.superseded = sorted(run for run in swept if run not in rows)
+            unused = [str(run.relative_to(folder)) for run in self.superseded]
+            self._write({ROWS: names, SUPERSEDED: unused})
 
     def begin(self, address: str) -> None:
         """Record the start of an attempt at a run, in memory and on disk."""
@@ -150,6 +154,7 @@ class Journal:
             self.planned = [self._path.parent / str(name) for name in line[PLANNED]]
         if isinstance(line.get(ROWS), dict):
             self.rows = {self._path.parent / run: list(one) for run, one in line[ROWS].items()}
+            self.superseded = [self._path.parent / run for run in line.get(SUPERSEDED, ())]
         if BEGAN in line:
             self._begin(line[BEGAN])
             return

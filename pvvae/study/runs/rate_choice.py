@@ -62,7 +62,7 @@ def choose(sweep: Sweep, journal: Journal) -> RateChoice:
     """
     if (stored := stored_choice(sweep)) is not None:
         return stored
-    runs = _runs(sweep, journal)
+    runs = sweep_runs(sweep, journal)
     if missing := [run for run in runs if not _is_over(run, journal)]:
         raise ConfigError(
             f"no learning rate can be chosen, because {missing[0].folder} is not complete; look "
@@ -87,12 +87,12 @@ def further_run(sweep: Sweep, journal: Journal) -> SweepRun | None:
     if not sweep.extends or stored_choice(sweep) is not None:
         return None
     with suppress(ConfigError):  # `choose` reports a damaged run
-        further = (run for run in _runs(sweep, journal) if run.address not in sweep.addresses)
+        further = (run for run in sweep_runs(sweep, journal) if run.address not in sweep.addresses)
         return next((run for run in further if not _is_over(run, journal)), None)
     return None
 
 
-def _runs(sweep: Sweep, journal: Journal) -> list[SweepRun]:
+def sweep_runs(sweep: Sweep, journal: Journal) -> list[SweepRun]:
     """The runs of the grid, and the further ones that their scores call for, by rising rate."""
     runs = [
         SweepRun(rate=rate, address=address, folder=Path(folder))
