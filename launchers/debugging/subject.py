@@ -81,7 +81,7 @@ def with_stand_ins(
         return is_path and key not in typed_keys and not Path(str(name).partition("@")[0]).exists()
 
     makers = (one for one in commands if isinstance(one, StageCommand))
-    is_coming = any(one.sets.get("run") == config.init for one in makers)
+    is_coming = config.init and any(one.sets.get("run") == config.init for one in makers)
     if is_missing("init", config.init) or (
         is_coming and not is_run(run_of(Path(str(config.init))))
     ):

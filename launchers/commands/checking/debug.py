@@ -16,6 +16,7 @@ if TYPE_CHECKING:
 
 EXAMPLE = """\
 examples:
+  pvvae debug mine.yaml
   pvvae debug configs/tiny/cnn/predictive.yaml
   pvvae debug configs/vit/pipeline.yaml videos=DIR size=mini backbone=vit_plus
   pvvae debug configs/vit/pipeline.yaml size=mini --stage latte
@@ -39,7 +40,7 @@ def add(commands: Commands) -> None:
     debug = add_command(
         commands, "debug", help="examine a network module by module", more=EXAMPLE, run=_debug
     )
-    add_config(debug, "a config that trains, or a pipeline")
+    add_config(debug, "a config that trains, a pipeline, or a file with only a network")
     add_overrides(debug)
     debug.add_argument("--stage", help="the stage of a pipeline to examine; default: predictive")
     debug.add_argument(
@@ -95,10 +96,15 @@ def _chosen_stage(
     from launchers.jobs.command import StageCommand, typed
     from pvvae import config as codec
 
-    is_pipeline = "commands" in codec.read_yaml(path)
+    plain, is_sized = codec.read_yaml(path), any(word.startswith("size=") for word in overrides)
+    is_pipeline = "commands" in plain
     if stage is not None and not is_pipeline:
         raise ConfigError(f"--stage: {path} is the config of one stage already; leave it out")
-    if not (is_pipeline or any(word.startswith("size=") for word in overrides)):
+    if "backbone" in plain and "stage" not in plain:  # a file as `networks=` takes it
+        base = f"configs/{'' if is_sized else 'tiny/'}vit/predictive.yaml"
+        stated, path = {"extends": [base, str(path.absolute())], "init": None}, folder / path.name
+        path.write_text(yaml.safe_dump(stated))
+    if not (is_pipeline or is_sized):
         return StageCommand(config=path, sets=codec.read_overrides(overrides)), ()
     from launchers.pipelines.pipeline import read_pipeline
 

@@ -8,6 +8,7 @@ from pathlib import Path
 import pytest
 import torch
 
+from arch import registry
 from launchers import cli
 from launchers.debugging import table
 from launchers.debugging.examination import judged
@@ -16,12 +17,14 @@ from pvvae.errors import ConfigError
 from pvvae.testing import check_network
 from stages import program
 from tests.launchers.debugging import planted
+from tests.launchers.studies.own_network import block
 from tests.stages.short import overrides
 from tests.support.tiny import CONFIGS
 
 pytestmark = pytest.mark.usefixtures("group")
 
 CONFIG = Path(__file__).with_name("planted.yaml")
+OWN = CONFIGS.parent / "docs/own-network.md"
 BF16 = ("engine.precision=bf16", "engine.activation_checkpointing=all", "engine.zero_stage=3")
 
 
@@ -217,3 +220,13 @@ def test_check_network_catches_a_gradient_that_is_not_finite():
         check_network(planted.PlantedConfig(latent_channels=4, fault="nan_backward"))
     with pytest.raises(AssertionError, match=r"^planted_fault: its output is not finite[^\n]*$"):
         check_network(planted.PlantedConfig(latent_channels=4, fault="nan"))
+
+
+@pytest.mark.parametrize("words", [(), ("size=mini",)])
+def test_the_file_of_a_network_is_enough(debug, tmp_path, monkeypatch, words):
+    monkeypatch.setattr(registry, "_members", {k: dict(v) for k, v in registry._members.items()})
+    for name, source in enumerate(re.findall(r"```python\n(.*?)```", OWN.read_text(), re.S)):
+        (tmp_path / ("blocks.py", "patches.py")[name]).write_text(source)
+    (tmp_path / "mine.yaml").write_text(block("own-network.md", "Write it", "yaml"))
+    status, said = debug(*words, "--overfit", "0", config="mine.yaml")
+    assert (status, "Unpatch" in said, "init:" in said) == (0, True, False), said
