@@ -34,11 +34,18 @@ def read(pattern):
     return {path: plain | {"pvvae_version": None} for path, plain in found.items()}
 
 
+def within(now, kept):
+    """The part with the earlier keys, since an outcome gains the measures that its runs have."""
+    if not isinstance(kept, dict):
+        return now
+    return {key: within(now[key], value) for key, value in kept.items()}
+
+
 def test_a_study_at_equal_time_continues_its_run_with_the_stored_budget():
     kept, runs = read("timed/outcomes/*") | read("timed/budgets.json"), set(Path().glob(TRAINED))
     assert cli.main(TIMED.split()) == 0
     now = read("timed/outcomes/*") | read("timed/budgets.json")
-    assert kept.items() <= now.items() and set(Path().glob(TRAINED)) == runs
+    assert within(now, kept) == kept and set(Path().glob(TRAINED)) == runs
     (run,) = Path().glob("timed/runs/vae/deep-*")
     assert_same_training(run / "metrics.jsonl", Path("expected.jsonl"))
     (new,) = [outcome for path, outcome in now.items() if path not in kept]
