@@ -1,5 +1,7 @@
 """A network's buffers and modes through a run: in steps, in validation and over processes."""
 
+import ast
+import inspect
 from collections.abc import Iterator
 from contextlib import contextmanager, nullcontext
 from functools import partial
@@ -169,8 +171,9 @@ class TrainingState(LayerState):
         now = _unsaved_values(self._network) if self._unsaved else {}
         for name, seen in self._unsaved.items():
             seen.append(now.get(name, seen[-1]))
-        if moving := [k for k, seen in self._unsaved.items() if len(set(seen)) > WATCHED_STEPS]:
-            self._refuse_loss_of(moving[0])
+        moving = (k for k, seen in self._unsaved.items() if len(set(seen)) > WATCHED_STEPS)
+        if lost := next((name for name in moving if _may_be_read(self._network, name)), None):
+            self._refuse_loss_of(lost)
 
     def _refuse_loss_of(self, state: str) -> None:
         """Stop a new run whose saved network would differ from the one that it trains."""
@@ -232,6 +235,28 @@ def _unsaved_values(network: nn.Module) -> dict[str, str]:
     }
     # As text, one NaN equals another.
     return {k: repr(v) for k, v in (found | sums).items() if isinstance(v, int | float)}
+
+
+def _may_be_read(network: nn.Module, name: str) -> bool:
+    """False for an attribute that its layers only assign, such as a count of calls for a log."""
+    owner, _, key = name.rpartition(".")
+    if key not in vars(network.get_submodule(owner)):  # a parameter or a buffer
+        return True
+    kinds = {kind for module in network.modules() for kind in type(module).__mro__[:-1]}
+    try:
+        files = {
+            inspect.getmodule(kind)
+            for kind in kinds
+            if kind.__module__.partition(".")[0] not in ("torch", "arch", "pvvae")
+        }
+        trees = [ast.parse(inspect.getsource(file)) for file in files]  # type: ignore[arg-type]
+    except OSError, TypeError:
+        return True
+    return any(
+        isinstance(node, ast.Attribute) and node.attr == key and isinstance(node.ctx, ast.Load)
+        for tree in trees
+        for node in ast.walk(tree)
+    )
 
 
 def _is_power_iteration(module: nn.Module, name: str) -> bool:

@@ -21,7 +21,7 @@ class Layer(Discriminator):
 
     def __init__(self, change):
         super().__init__()
-        self.change, self.count, self.last = change, 0, None
+        self.change, self.count, self.last, self.calls = change, 0, None, 0
         self.first, self.second = nn.Linear(32, 4), nn.utils.spectral_norm(Own(4, 4))
         self.book = nn.Embedding(1, 4).requires_grad_(False)
         self.teacher = nn.Linear(4, 4).requires_grad_(False)
@@ -31,6 +31,7 @@ class Layer(Discriminator):
         self.register_buffer("late", None)
 
     def forward(self, x):
+        self.calls += 1  # which nothing reads, so it may be lost
         x = self.first(x) + self.book.weight
         return (x if self.training and self.change(self) is True else self.second(x)).flatten(1)
 
