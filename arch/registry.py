@@ -250,7 +250,7 @@ def load_plugin(path: Path) -> ModuleType:
     own = _added.setdefault(module.__name__, {})
     own |= {key: one for key, one in added().items() if before.get(key) is not one}
     for (family, name), one in own.items():
-        if (family, name) in before and are_versions(_members[family][name], one):
+        if are_versions(_members.setdefault(family, {}).setdefault(name, one), one):
             _members[family][name] = one
     _borrowed.difference_update(own.values())
     return module
