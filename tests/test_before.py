@@ -35,14 +35,14 @@ ROUNDING = 1e-6
 
 
 def trained(path: Path) -> list[tuple[str, float | list[float]]]:
-    """All values of training steps, without what depends on the clock."""
+    """All values of training steps, without what depends on the clock or was not logged then."""
     lines = [json.loads(line) for line in path.read_text().splitlines()]
     return [
         (key, value)
         for line in lines
         if line["kind"] == "train"
         for key, value in line.items()
-        if key not in ("times", "kind")
+        if key not in ("times", "kind", "encoder_gradient_norm", "decoder_gradient_norm")
     ]
 
 

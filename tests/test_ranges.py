@@ -31,6 +31,7 @@ LOOSE = {
 }
 ZERO = {
     # Zero is none of it, the first of them, or a probability.
+    "clip_seed",
     *("seed", "seeds", "known", "pages", "chosen", "latent_clips", "shown", "label_dropout"),
     "artefact_clips",
     *("image_ratio", "flip", "workers", "history", "guidance", "guidance_interval", "num_classes"),

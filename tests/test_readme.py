@@ -306,7 +306,7 @@ def test_what_the_python_blocks_import_is_there():
     blocks = [block for page in PAGES for block in blocks_of(page)]
     lines = [line for block in blocks for line in block.splitlines() if line.startswith("from ")]
     assert lines
-    exec("\n".join(lines))
+    exec("\n".join(line for line in lines if not line.startswith("from blocks ")))  # the user's own
 
 
 def test_make_has_the_targets():

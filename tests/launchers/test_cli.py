@@ -82,7 +82,11 @@ def test_at_a_terminal_a_command_ends_with_what_it_made_and_what_may_come_next(
         assert made.exists()
 
 
-SILENT = {"completion": "prints a script", "watch": "goes on until Ctrl-C"}
+SILENT = {
+    "completion": "prints a script",
+    "debug": "leaves nothing behind",
+    "watch": "goes on until Ctrl-C",
+}
 OWN_BOX = {"data prepare", "data pack", "train"}
 """Commands whose box depends on what came of them: they print it themselves."""
 

@@ -19,7 +19,8 @@ CORE = (
     *("tests/releases/test_reruns.py", "tests/test_results.py", "tests/arch/test_contract.py"),
     *("tests/pvvae/test_model.py", "tests/pvvae/vae/test_losses.py", "tests/test_docs.py"),
     *("tests/pvvae/engine/test_engine.py", "tests/stages/test_imports.py", "tests/test_house.py"),
-    "tests/releases/test_stopped.py",
+    *("tests/releases/test_stopped.py", "tests/stages/test_outages.py"),
+    *("tests/launchers/debugging/test_examination.py", "tests/launchers/studies/test_own_code.py"),
     *("tests/launchers/studies/test_networks.py", "tests/launchers/studies/test_rows.py"),
 )
 PIPELINES = {"whole": "whole", "flat_project": "flat_project|project"}

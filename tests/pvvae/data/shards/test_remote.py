@@ -177,7 +177,7 @@ def test_the_cache_is_a_private_folder_on_the_disk_for_temporary_files(
     monkeypatch.delenv("PVVAE_CACHE")
     monkeypatch.setenv("TMPDIR", str(tmp_path))
     kind = "tmpfs" if obstacle == "fill the memory" else "ext4"
-    mounts = [SimpleNamespace(fstype=kind, mountpoint=tmp_path)]
+    mounts = [SimpleNamespace(fstype=kind, mountpoint=tmp_path, opts="rw")]
     monkeypatch.setattr(psutil, "disk_partitions", lambda all: mounts)
     user = os.getuid() + (obstacle == "another user")
     monkeypatch.setattr(os, "getuid", lambda: user)
