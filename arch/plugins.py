@@ -231,7 +231,8 @@ def import_plugin(file: Path) -> ModuleType:
     for original, (_, module) in _executed.items():
         if original.parts[-len(parts := Path(name).parts) :] == parts and module in sys.modules:
             seen = {n: _executed.get(original.parents[len(parts) - 1] / n) for n in copy.files}
-            if all(one and one[0] == copy.files[n] for n, one in seen.items()):
+            # The manifest would not show an edit that was made in the copy itself.
+            if all(one and one[0] == _digest(copy.folder / n) for n, one in seen.items()):
                 vars(sys.modules[module])[COPIED_AS] = file
                 return sys.modules[module]  # nothing of it is left to be read after an edit
     version = copy.origins[-1] / name, copy.versions.get(name, str(file))
@@ -239,6 +240,10 @@ def import_plugin(file: Path) -> ModuleType:
     if not (known and known.__name__ in sys.modules and os.path.exists(known.__file__ or "")):
         _by_version[version] = _import(file, root, copy)
     return _by_version[version]
+
+
+def _digest(file: Path) -> str:
+    return hashlib.sha256(file.read_bytes()).hexdigest()
 
 
 def copy_of(kind: type[Any]) -> Copy | None:

@@ -198,6 +198,7 @@ def test_a_metric_that_is_added_after_an_edit_scores_the_code_that_was_trained(c
 
 def test_an_export_from_someone_else_needs_consent(config, monkeypatch):
     assert stage(config, *NETWORK, "run=run").returncode == 0
+    registry.load_plugin(Path("patches.py"))  # the unedited files must not stand in for the copy
     Autoencoder.from_pretrained("run").save_pretrained("sent")
     edit("sent/code_copy/blocks.py", "SiLU()", "GELU('tanh')")
     registry._members.clear()
