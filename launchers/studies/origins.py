@@ -116,15 +116,13 @@ class StatedSets:
         """A cell's stage under its factors, which always keep the values that they compare."""
         now = self._before_factors(arm, stage)
         applied = {key for one in now.changes if one.layer == "factor" for key in one.sets}
+        how: layers.Conflict = "win" if HAS_BLOCK_DEFAULTS.get() else "replace"
+        changes = []
         for factor, label in arm.items():
             row = self.study.factors[factor][label].get(stage, {})
             sets = {key: value for key, value in row.items() if key not in applied}
-            before, now = now, now.then(Change("factor", f"{factor} is {label}", sets))
-            # Where it changes no value, a key stays in its place, as do the stages that it names.
-            in_place = replace(now, sets={**before.sets, **sets})
-            if not (sets and HAS_BLOCK_DEFAULTS.get()) or in_place.plain == now.plain:
-                now = in_place
-        return now
+            changes.append(Change("factor", f"{factor} is {label}", sets, on_conflict=how))
+        return layers.merged(now, changes)
 
     def _own_rate(self, arm: Arm, stage: str, sets: Sets) -> tuple[Change, str]:
         """The rate of a cell whose stage or row names another optimizer, and a line about it."""

@@ -2,7 +2,7 @@
 
 Whoever has values for a stage, or for a study's own keys, describes them as a :class:`Change`, and
 :func:`merged` decides between them. A later layer wins over an earlier one, with one exception: a
-value of ours never replaces one that the user gave.
+value of ours never replaces one that the user gave, unless a study compares it.
 """
 
 import itertools
@@ -27,9 +27,10 @@ Layer = Literal["default", "config", "size", "variable", "design", "key", "facto
 Author = Literal["us", "variable", "user"]
 """Who chose a value. A variable's direct effect replaces the user's files, since the user typed it,
 but a design may still adjust it."""
-Conflict = Literal["yield", "skip", "refuse"]
+Conflict = Literal["yield", "skip", "refuse", "win", "replace"]
 """What a change of ours does if it meets a value of the user's. It yields in that key, is skipped
-as a whole, or refuses that value."""
+as a whole, or refuses that value. A row of a study wins, since it must keep the values that it
+compares; ``replace`` also drops an earlier block under the same key."""
 LEFT_TO_US = ("denoiser.latent_channels",)
 """Keys whose null asks for the value that fits."""
 INTERVAL, LEAST_MINUTES = "loop.checkpoint_every", "loop.min_checkpoint_minutes"
@@ -176,6 +177,12 @@ def merged(
     now = base if isinstance(base, Settings) else Settings(base)
     for change in sorted(changes, key=lambda one: get_args(Layer).index(one.after or one.layer)):
         before, now = now, now.then(change)
+        if change.on_conflict in ("win", "replace"):
+            # Where it changes no value, a key stays in its place, as do the stages that it names.
+            in_place = replace(now, sets={**before.sets, **change.sets})
+            if change.on_conflict == "replace" or not change.sets or in_place.plain == now.plain:
+                now = in_place
+            continue
         for path, given in before.lost_in(now).items() if change.author == "us" else ():
             if change.on_conflict == "refuse":
                 word = write_override(path, found_at(before.plain, path))
