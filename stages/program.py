@@ -139,7 +139,7 @@ def resume(path: Path, sets: Mapping[str, Any]) -> Start:
         current = data
     settings = stored_settings(folder, current, path, request)
     stored = read_config(folder)
-    if begun.former_releases([folder / PROVENANCE]):
+    if not begun.rules_of(folder / PROVENANCE).has_block_defaults:
         with suppress(ConfigError):
             settings = codec.apply_values(settings, former_blocks(path, sets))
     is_derived = found_at(data, "optimizer") != found_at(stated, "optimizer")

@@ -59,7 +59,7 @@ from pvvae.run.progress import LOG, PLACE, log_line
 from pvvae.run.resume import averaging_from_start, forbidden_changes
 from pvvae.stored import begun
 from pvvae.stored.runs import has_former_defaults
-from pvvae.stored.steps import Release, former_defaults
+from pvvae.stored.steps import former_defaults
 from pvvae.study.runs.journal import JOURNAL, Attempt, Journal
 from stages import program
 
@@ -462,15 +462,15 @@ def read_pipeline(path: Path, overrides: Sequence[str] = (), *, on_slurm: bool =
             return _read(path, others, on_slurm=on_slurm)
 
     pipeline = read(*overrides)
-    if not (releases := begun.former_releases(run / PROVENANCE for run in _begun_runs(pipeline))):
+    if not (candidates := begun.former_rules(run / PROVENANCE for run in _begun_runs(pipeline))):
         return pipeline
 
-    def words_of(release: Release) -> list[str]:
+    def words_of(rules: begun.Rules) -> list[str]:
         words = [*overrides, begun.BY_PLACE]
         words = words if read(*words).commands != pipeline.commands else words[:-1]
-        return [*words, *begun.former_values(_overrulings(read(*words)), release)]
+        return [*words, *begun.former_values(_overrulings(read(*words)), rules)]
 
-    words = begun.as_begun(overrides, releases, words_of, lambda words: _runs_kept(read(*words)))
+    words = begun.as_begun(overrides, candidates, words_of, lambda words: _runs_kept(read(*words)))
     said = list(words)
 
     def former(stage: StageCommand) -> dict[str, Any]:

@@ -53,7 +53,7 @@ from pvvae.run.resume import (
 from pvvae.run.scored import SCORE_ON
 from pvvae.stored import begun
 from pvvae.stored.runs import MIGRATED, has_former_defaults
-from pvvae.stored.steps import Release, former_defaults
+from pvvae.stored.steps import former_defaults
 from pvvae.study.design import stamped_files
 from pvvae.study.outcomes import Arm, arm_name, is_reference, read_outcomes
 from pvvae.study.runs.journal import Journal
@@ -354,8 +354,8 @@ def read(
 
 def _as_begun(read: _Reader, overrides: Sequence[str]) -> StudyRequest:
     asked = _with_or_without_added(read, overrides)
-    releases = begun.former_releases(stamped_files(asked.folder))
-    if not releases:
+    candidates = begun.former_rules(stamped_files(asked.folder))
+    if not candidates:
         return asked
     runs = _begun_runs(asked.folder)
     # All jobs of a study must choose alike, whichever seeds they are asked for.
@@ -365,15 +365,15 @@ def _as_begun(read: _Reader, overrides: Sequence[str]) -> StudyRequest:
     def resolve(*words: str) -> StudyRequest:
         return _with_or_without_added(partial(read, seeds=their_seeds or None, only=None), words)
 
-    def words_of(release: Release) -> list[str]:
-        words = begun.study_words(overrides, release, has_variables=not all(map(is_own, overrides)))
+    def words_of(rules: begun.Rules) -> list[str]:
+        words = begun.study_words(overrides, rules, has_variables=not all(map(is_own, overrides)))
         stated = resolve(*words).stated
-        return [*words, *begun.former_values(stated.overrulings() if stated else (), release)]
+        return [*words, *begun.former_values(stated.overrulings() if stated else (), rules)]
 
     def kept(words: Sequence[str]) -> int:
         return len({task.folder.name for task in resolve(*words).whole.tasks.values()} & {*runs})
 
-    words = begun.as_begun(overrides, releases, words_of, kept)
+    words = begun.as_begun(overrides, candidates, words_of, kept)
     then = _with_or_without_added(read, words)
     if (then.whole.tasks.keys(), then.seeds) == (asked.whole.tasks.keys(), asked.seeds):
         return asked
@@ -539,8 +539,8 @@ def _averages(study: Study, whole: Expansion) -> dict[str, set[bool]]:
     """By stage, whether the averages that it has begun with are free of the initial weights."""
     tasks = [t for t in whole.tasks.values() if has_fixed_decay(t.plain)]
     tasks = [task for task in tasks if not value_at(task.plain, FROM_START)]
-    is_earlier = tasks and begun.former_releases(stamped_files(Path(study.folder)))
-    found = {task.stage: {False} if is_earlier else set[bool]() for task in tasks}
+    rules = begun.rules_of(*stamped_files(Path(study.folder)) if tasks else ())
+    found = {task.stage: set[bool]() if rules.has_clean_averages else {False} for task in tasks}
     for task in tasks:
         if is_begun(task.folder):
             found[task.stage].add(has_clean_average(task.folder))

@@ -29,7 +29,7 @@ from pvvae.run.inputs import inputs_of
 from pvvae.run.progress import say
 from pvvae.run.readers import readers_of
 from pvvae.run.resume import has_clean_average, has_fixed_decay
-from pvvae.stored.begun import former_releases
+from pvvae.stored.begun import rules_of
 from pvvae.stored.runs import whole_weights
 from pvvae.stored.steps import PROVENANCE
 
@@ -136,4 +136,4 @@ def _is_relied_on(checkpoint: Path, network: str) -> bool:
 
     # The earliest releases left no notes of readers.
     others = [*readers_of(checkpoint), *filter(is_run, run.parent.iterdir())]
-    return any(needs_it(one) for one in others if former_releases([one / PROVENANCE]))
+    return any(needs_it(one) for one in others if not rules_of(one / PROVENANCE).has_clean_averages)

@@ -5,7 +5,6 @@ but the run. What an earlier release did not copy is looked up along the chain o
 """
 
 import json
-from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
 from typing import Any
@@ -13,7 +12,6 @@ from typing import Any
 from pvvae import config as codec
 from pvvae import formats
 from pvvae.config.reading import expected_form, read_object
-from pvvae.errors import ConfigError
 from pvvae.pretrained.box import HUB, located, resolve_vae
 from pvvae.pretrained.stored_facts import (
     METADATA,
@@ -27,6 +25,7 @@ from pvvae.run.data_seen import value_at
 from pvvae.run.declarations import interface_of
 from pvvae.run.fingerprints import path_in_run
 from pvvae.run.folder import INHERITED, read_config, run_of
+from pvvae.stored.steps import with_trained_sizes
 
 
 def inherited_from(init: str | None, *, frozen_encoder: bool) -> dict[str, Any] | None:
@@ -77,8 +76,10 @@ def _of_run(run: Path, seen: tuple[Path, ...]) -> WeightFacts:
     with expected_form(run / "config.yaml"):
         frozen = interface_of(plain, run).output == "decoder"
         if (run / INHERITED).is_file():
-            facts = codec.decode(WeightFacts, read_object(run / INHERITED), str(run / INHERITED))
-            facts = replace(facts, trained_sizes=facts.trained_sizes or _of_init(run, plain, seen))
+            kept = with_trained_sizes(
+                read_object(run / INHERITED), lambda: _of_init(run, plain, seen)
+            )
+            facts = codec.decode(WeightFacts, kept, str(run / INHERITED))
         elif plain.get("init"):
             facts = weight_facts(path_in_run(run, plain["init"]), seen=seen)
             facts = _after_training(facts, frozen_encoder=frozen)
@@ -102,6 +103,5 @@ def _of_init(run: Path, plain: dict[str, Any], seen: tuple[Path, ...]) -> Sizes:
     """The training sizes of the weights that a run began with, if those are still on this disk."""
     init = plain.get("init")
     if isinstance(init, str) and not init.startswith(HUB):
-        with suppress(ConfigError):  # a damaged earlier run must not keep this one from loading
-            return weight_facts(path_in_run(run, init), seen=seen).trained_sizes
+        return weight_facts(path_in_run(run, init), seen=seen).trained_sizes
     return ()

@@ -32,7 +32,7 @@ from pvvae.run.fingerprints import digest_of
 from pvvae.run.folder import checkpoint_folders, is_begun, is_finished, read_config, run_of
 from pvvae.run.inputs import Change, OutOfDateError, has_moved, in_words
 from pvvae.run.outdated import blocking, outdating
-from pvvae.stored.begun import former_releases
+from pvvae.stored.begun import rules_of
 from pvvae.stored.runs import is_migration, keys_in_command
 from pvvae.stored.steps import CLEAN_AVERAGE
 
@@ -82,7 +82,7 @@ def request_of(path: Path, sets: Mapping[str, Any], *, run: Path | None = None) 
     """
     recorded = value_at(read_provenance(run), "request.shipped") if run and is_begun(run) else None
     as_shipped = recorded if isinstance(recorded, list) else []
-    heeds_edits = not (run and former_releases([run / PROVENANCE]))
+    heeds_edits = not run or rules_of(run / PROVENANCE).heeds_edits
     shipped, stated = [], set(_stated(sets))
     files = [path]
     for file in files:

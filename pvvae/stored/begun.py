@@ -16,7 +16,7 @@ from pvvae.config.layers import Change
 from pvvae.config.overrides import merge, write_override
 from pvvae.config.sources import COMPARES_FILES, name_in_configs
 from pvvae.errors import ConfigError
-from pvvae.stored.steps import PROVENANCE, Release, release_of
+from pvvae.stored.steps import PROVENANCE, release_of
 
 SECTIONS = ("with_size.", "with_balls.", "with_variables.", "optional.")
 """The parts of a study that could not be changed from the command line before 0.8.0."""
@@ -29,6 +29,48 @@ WITHOUT_BLOCK_DEFAULTS = "block_defaults=false"
 HAS_BLOCK_DEFAULTS: ContextVar[bool] = ContextVar("has_block_defaults", default=True)
 RULES = (BY_PLACE, WITHOUT_BLOCK_DEFAULTS)
 """These decide how files are read, so they cannot be keys of those files."""
+
+
+@dataclasses.dataclass(frozen=True, kw_only=True)
+class Rules:
+    """What work had when it began; by default everything, as it has today."""
+
+    heeds_sections: bool = True
+    """The command line reaches a study's ``SECTIONS``."""
+    yields: bool = True
+    """Values of ours yield to the user's."""
+    yields_everywhere: bool = True
+    """They also yield to the user's files below ``configs``, and to another optimizer's rates."""
+    adapts_studies: bool = True
+    """A study gets exact scores and ``with_variables``, and its plugins count in its hashes."""
+    heeds_edits: bool = True
+    """The user's edits of a shipped config count as the user's values."""
+    has_block_defaults: bool = True
+    """A block that is given in part keeps its other values."""
+    has_clean_averages: bool = True
+    """A moving average that has much of the initial weights is neither made nor loaded."""
+
+
+GAINED = {
+    (0, 8): ("heeds_sections", "yields"),
+    (0, 9): ("yields_everywhere", "adapts_studies"),
+    (0, 10): ("heeds_edits", "has_block_defaults", "has_clean_averages"),
+}
+"""The :class:`Rules` that each release introduced."""
+
+
+def former_rules(files: Iterable[Path]) -> list[Rules]:
+    """The rules other than today's under which any of these files was written, oldest first."""
+    found = (
+        Rules(**{name: release >= since for since, names in GAINED.items() for name in names})
+        for release in sorted(set(filter(None, map(release_of, files))))
+    )
+    return [rules for rules in dict.fromkeys(found) if rules != Rules()]
+
+
+def rules_of(*files: Path) -> Rules:
+    """The oldest rules under which any of these files was written; today's if none exists."""
+    return next(iter(former_rules(files)), Rules())
 
 
 @contextmanager
@@ -53,12 +95,6 @@ def is_checked_index(index: Path) -> bool:
     return release is not None and release >= (0, 10)
 
 
-def former_releases(files: Iterable[Path]) -> list[Release]:
-    """The releases with other rules than today's that wrote any of these files, oldest first."""
-    found = {max(release, (0, 7)) for release in map(release_of, files) if release}
-    return sorted(release for release in found if release < (0, 10))
-
-
 def former_blocks(plain: Mapping[str, Any], config: Any, prefix: str = "") -> dict[str, Any]:
     """The overrides that give ``plain``, which is ``config`` today, its values of before 0.10.0.
 
@@ -81,23 +117,23 @@ def had_shared_clip_keys(run: Path) -> bool:
     return release is not None and release >= (0, 5)
 
 
-def study_words(words: Sequence[str], release: Release, *, has_variables: bool) -> list[str]:
-    """The command line that gives a study the design which ``words`` gave it in that release."""
+def study_words(words: Sequence[str], rules: Rules, *, has_variables: bool) -> list[str]:
+    """The command line that gives a study the design which ``words`` gave it under these rules."""
     later = [*RULES, "quick_sweeps=true"]
-    if release >= (0, 9):
+    if rules.adapts_studies:
         return [*later, *words]
-    heeded = [word for word in words if release >= (0, 8) or not word.startswith(SECTIONS)]
+    heeded = [word for word in words if rules.heeds_sections or not word.startswith(SECTIONS)]
     unadapted = [] if has_variables else ["with_variables=null"]
     return ["exact_scores=false", "hash_plugins=false", *later, *unadapted, *heeded]
 
 
-def former_values(overrulings: Iterable[Change], release: Release) -> list[str]:
-    """As overrides, the values of ours that still held in that release against these changes."""
+def former_values(overrulings: Iterable[Change], rules: Rules) -> list[str]:
+    """As overrides, the values of ours that still held against these changes under ``rules``."""
     values: dict[str, Any] = {}
     for change in overrulings:
-        # 0.8.0 took every file below configs for ours, and kept the rates of another optimizer.
         is_below = name_in_configs(Path(change.source.partition(", ")[0])) is not None
-        held = release < (0, 8) or (release < (0, 9) and (is_below or change.author == "us"))
+        is_exempt = not rules.yields_everywhere and (is_below or change.author == "us")
+        held = is_exempt or not rules.yields
         # Until 0.9.0, an entry of `sizes` such as mini_balls replaced the user's entry for mini.
         if held or (change.layer != "size" and ", sizes." in change.source):
             values = merge(values, change.overrules)
@@ -106,8 +142,8 @@ def former_values(overrulings: Iterable[Change], release: Release) -> list[str]:
 
 def as_begun(
     words: Sequence[str],
-    releases: Sequence[Release],
-    words_of: Callable[[Release], Sequence[str]],
+    candidates: Sequence[Rules],
+    words_of: Callable[[Rules], Sequence[str]],
     kept: Callable[[Sequence[str]], int],
 ) -> Sequence[str]:
     """Choose between today's command line and its equivalents in earlier releases.
@@ -116,15 +152,15 @@ def as_begun(
 
     Args:
         words: the user's overrides.
-        releases: from :func:`former_releases`.
-        words_of: the overrides that give what ``words`` gave in a release.
+        candidates: from :func:`former_rules`.
+        words_of: the overrides that give what ``words`` gave under some rules.
         kept: the number of begun runs that have the settings of these overrides.
     """
     most = 0
     chosen = words
-    for release in reversed(releases):
+    for rules in reversed(candidates):
         with suppress(ConfigError):  # the user's files may have changed since
-            if (former := words_of(release)) != words:
+            if (former := words_of(rules)) != words:
                 count, most = kept(former), most or max(kept(words), 1)
                 chosen, most = (former, count) if count >= most else (chosen, most)
     return chosen

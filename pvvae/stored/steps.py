@@ -227,6 +227,21 @@ def with_deviations(latents: Stored, config: Stored, look_up: Callable[[], Store
     return latents
 
 
+def with_trained_sizes(facts: Stored, look_up: Callable[[], Sequence[Sequence[int]]]) -> Stored:
+    """Before 0.10.0, a run did not inherit the sizes of the clips that its ``init`` had seen.
+
+    ``look_up`` gives those of the weights as they are now, or raises a ``ConfigError``.
+    """
+    with suppress(ConfigError):  # a damaged earlier run must not keep this one from loading
+        return facts | {"trained_sizes": facts.get("trained_sizes") or list(map(list, look_up()))}
+    return facts
+
+
+def keeps_verdict(source: Mapping[str, Any]) -> bool:
+    """Before 0.4.0, a source had no thumbnails by which to confirm a copy, which stays one."""
+    return bool(source["copy_of"] and not source["thumbnails"])
+
+
 def timed_alike(costs: Sequence[Mapping[str, float]]) -> list[dict[str, float]]:
     """Before 0.9.0, outcomes had only the time of whole runs, which is never mixed with another.
 

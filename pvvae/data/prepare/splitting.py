@@ -18,6 +18,7 @@ from pvvae.data.prepare.records import Identity, SourceRecord
 from pvvae.data.prepare.sources import LOOSE, FoundSources, Source
 from pvvae.data.shards.sides import FEWEST_VIDEOS, TEST, VALIDATION, by_digest, by_folders
 from pvvae.errors import ConfigError
+from pvvae.stored.steps import keeps_verdict
 
 # --- Choosing the split
 
@@ -375,9 +376,7 @@ def find_copies(
         matches = []
         for other in (held_out[int(number)] for number in known.like(record.looks)):
             if (verdict := moves_alike(record, other)) is not False:
-                # Records from before 0.4.0 have no thumbnails, and keep their verdict.
-                is_copy = verdict or bool(record.copy_of and not record.thumbnails)
-                matches.append(Match(other.identity, is_copy))
+                matches.append(Match(other.identity, verdict or keeps_verdict(vars(record))))
         if overlap := shared.get(record.identity):
             matches.append(Match(overlap.held_out, overlap.is_clear and overlap.share >= SHARED))
         if matches:

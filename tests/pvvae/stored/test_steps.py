@@ -1,4 +1,5 @@
 import json
+import re
 
 import pytest
 
@@ -6,7 +7,7 @@ from pvvae import formats
 from pvvae.errors import ConfigError
 from pvvae.packages import HOME
 from pvvae.run.folder import read_config
-from pvvae.stored import steps
+from pvvae.stored import begun, steps
 from pvvae.stored.hashes import OURS
 
 JOB = {"job": "7", "needs": [], "when": "afterany", "sbatch": ["job.sh"]}
@@ -103,6 +104,32 @@ def test_deviations_come_from_the_latents_if_these_are_still_the_same():
     assert steps.with_deviations(new, {}, lambda: other) == new
 
 
+def test_inherited_sizes_are_looked_up_only_if_they_are_missing():
+    def damaged():
+        raise ConfigError("damaged")
+
+    known = {"trained_sizes": [[32, 32]]}
+    assert steps.with_trained_sizes({}, lambda: ((32, 32),)) == known
+    assert steps.with_trained_sizes(known, lambda: ((64, 64),)) == known
+    assert steps.with_trained_sizes({}, damaged) == {}
+
+
+def test_a_copy_that_cannot_be_confirmed_stays_one():
+    assert steps.keeps_verdict({"copy_of": "a.mp4", "thumbnails": ""})
+    assert not steps.keeps_verdict({"copy_of": "a.mp4", "thumbnails": "AAAA"})
+    assert not steps.keeps_verdict({"copy_of": "", "thumbnails": ""})
+
+
+def test_work_has_the_rules_of_its_oldest_file(tmp_path):
+    files = [tmp_path / version for version in ("0.10.0", "0.9.0", "0.8.0", "0.7.0", "0.3.0")]
+    for file in files:
+        file.write_text(json.dumps({"pvvae_version": file.name}))
+    gained = [sum(vars(rules).values()) for rules in begun.former_rules(files)]
+    assert gained == [0, 2, 4]
+    assert begun.rules_of(*files[:2]) == begun.former_rules(files)[-1]
+    assert begun.rules_of(files[0], tmp_path / "missing") == begun.Rules()
+
+
 def test_times_of_training_are_used_only_if_all_outcomes_have_them():
     old, new = {"seconds": 9.0}, {"seconds": 8.0, "training_seconds": 5.0}
     assert [one["seconds"] for one in steps.timed_alike([old, new])] == [9.0, 8.0]
@@ -125,7 +152,7 @@ def test_no_other_code_asks_which_release_wrote_a_file():
         path.relative_to(HOME).as_posix()
         for package in OURS
         for path in (HOME / package).rglob("*.py")
-        if any(name in path.read_text() for name in ("RELEASE_KEY", "pvvae_version", "release_of"))
+        if re.search(r"RELEASE_KEY|pvvae_version|release_of|[<>]=? \(0, \d+\)", path.read_text())
     }
     assert asking == {"pvvae/formats.py", "pvvae/stored/steps.py", "pvvae/stored/begun.py"}
 
