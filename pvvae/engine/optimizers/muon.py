@@ -28,6 +28,9 @@ from pvvae.engine.update import Slice, Update, UpdateCost
 QUINTIC = (3.4445, -4.775, 2.0315)
 ITERATIONS = 5
 """Jordan's Newton-Schulz iteration, which takes singular values to between about 0.7 and 1.2."""
+GROUPS = (2, 3)
+"""Iterations that work on one Gram matrix, which saves a long matrix up to 60% of its operations.
+Each multiplies the rounding errors by up to 12, so bf16 is too coarse for this."""
 ADAMW_RMS = 0.2
 """Typical root mean square of AdamW's update at a rate of 1 (Liu et al.)."""
 RATE_AT_WIDTH_ONE = 0.512
@@ -137,15 +140,31 @@ def orthogonalised(matrices: Tensor, *, eps: float) -> Tensor:
     """
     is_tall = matrices.shape[1] > matrices.shape[2]
     x = matrices / matrices.norm(dim=(1, 2), keepdim=True).clamp(min=eps)
+    groups = _groups(*x.shape[1:], width=x.element_size())
     a, b, c = QUINTIC
-    for left in reversed(range(ITERATIONS)):
-        scale = 1.0 if left else ADAMW_RMS * math.sqrt(max(x.shape[1:]))
+    for number, iterations in enumerate(groups, start=1):
+        scale = ADAMW_RMS * math.sqrt(max(x.shape[1:])) if number == len(groups) else 1.0
         gram = x.mT @ x if is_tall else x @ x.mT  # the smaller of the two
-        factor = torch.baddbmm(gram, gram, gram, beta=b, alpha=c)
+        # An iteration multiplies x by a + step, and the group so far by own + factor.
+        own = a
+        factor = step = torch.baddbmm(gram, gram, gram, beta=b, alpha=c)
+        for _ in range(iterations - 1):
+            half = torch.baddbmm(gram, step, gram, beta=a)
+            gram = torch.baddbmm(half, half, step, beta=a)
+            step = torch.baddbmm(gram, gram, gram, beta=b, alpha=c)
+            pair = (factor, step) if is_tall else (step, factor)
+            factor = torch.baddbmm(factor, *pair, beta=a).add_(step, alpha=own)
+            own *= a
         pair = (x, factor) if is_tall else (factor, x)
-        x = torch.baddbmm(x, *pair, beta=scale * a, alpha=scale)
+        x = torch.baddbmm(x, *pair, beta=scale * own, alpha=scale)
     result: Tensor = x
     return result
+
+
+def _groups(rows: int, columns: int, *, width: int) -> Sequence[int]:
+    """The numbers of iterations that share a Gram matrix, for elements of ``width`` bytes."""
+    saves = 2 * max(rows, columns) > 3 * min(rows, columns)
+    return GROUPS if saves and width >= 4 else (1,) * ITERATIONS
 
 
 def _cost(
@@ -156,17 +175,25 @@ def _cost(
 ) -> UpdateCost:
     """Estimate one process's cost of orthogonalising its matrices in one round of exchanges."""
     width = 2 if engine.precision == "bf16" else 4
-    flops = elements = travelling = 0
+    flops = elements = travelling = passes = launches = 0
+    for batch in batches:
+        groups = _groups(batch[0].rows, batch[0].columns, width=width)
+        launches += 4 + sum(5 * group - 2 for group in groups)
+        for matrix in batch:
+            short = min(matrix.rows, matrix.columns)
+            square = matrix.parts * short**2
+            for group in groups:
+                flops += 4 * matrix.elements * short + 2 * (4 * group - 3) * square * short
+                passes += 5 * matrix.elements + 12 * (group - 1) * square
     for matrix in chain(*batches):
-        short, held = min(matrix.rows, matrix.columns), holders[matrix.name]
-        flops += ITERATIONS * (4 * matrix.elements * short + 2 * matrix.parts * short**3)
+        held = holders[matrix.name]
         elements += matrix.elements
         travelling += (sum(held.values()) - held[rank]) * (2 if engine.zero_stage else 1)
     return UpdateCost(
         flops=flops,
-        # Six passes in fp32 beyond AdamW's; eight to pack, normalise and unpack; five an iteration.
-        moved=elements * (6 * 4 + (8 + 5 * ITERATIONS) * width),
+        # Six passes in fp32 beyond AdamW's, and eight to pack, normalise and unpack.
+        moved=elements * (6 * 4 + 8 * width) + passes * width,
         sent=travelling * width,
-        launches=20 + len(batches) * (4 + 3 * ITERATIONS),
+        launches=20 + launches,
         memory=5 * elements * width,  # the buffer, two iterates, a Gram matrix and its polynomial
     )

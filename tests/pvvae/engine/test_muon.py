@@ -10,6 +10,7 @@ from torch.utils.flop_counter import FlopCounterMode
 
 from pvvae.engine import Engine, EngineConfig, matrices
 from pvvae.engine.matrices import Matrix, planned_holders, schedule
+from pvvae.engine.optimizers import muon
 from pvvae.engine.probing import first_moments
 from tests.pvvae.engine import planted
 from tests.pvvae.engine.planted import ENGINES, MUON, Planted
@@ -49,6 +50,22 @@ def test_processes_equal_a_plain_loop_and_resume_each_others_checkpoints(counts,
         folders = [str(tmp_path / str(count)) for count in (processes, earlier)]
         for output in run_group(["-m", planted.__name__, *folders, *engines], processes=processes):
             assert output.count("equal ") == len(engines)
+
+
+@pytest.mark.parametrize("decades", [1, 2, 4, 7])
+@pytest.mark.parametrize("shape", [(32, 256), (256, 32)])
+@pytest.mark.parametrize(("dtype", "error"), [(torch.float32, 1e-4), (torch.bfloat16, 0.0)])
+def test_shared_gram_matrices_round_like_single_iterations(
+    decades, shape, dtype, error, monkeypatch
+):
+    torch.manual_seed(decades)
+    left, right = (torch.linalg.qr(torch.randn(3, side, 32)).Q for side in shape)
+    matrices = (left * torch.logspace(0, -decades, 32)) @ right.mT
+    shared = muon.orthogonalised(matrices.to(dtype), eps=1e-8)
+    monkeypatch.setattr(muon, "_groups", lambda *_, width: (1,) * muon.ITERATIONS)
+    single = muon.orthogonalised(matrices.to(dtype), eps=1e-8)
+    exact = muon.orthogonalised(matrices.double(), eps=1e-8)
+    assert (shared - exact).norm() <= (single - exact).norm() + error * exact.norm()
 
 
 @pytest.mark.usefixtures("group")
