@@ -1,7 +1,7 @@
 """Cutting one source into clips, and storing each as an array, a copy or a re-encoded video."""
 
 import io
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from fractions import Fraction
 from itertools import count, pairwise, repeat
 from pathlib import Path
@@ -18,7 +18,7 @@ from pvvae.data.prepare.sources import Source, iterate_source
 from pvvae.data.shards.tars import sealed
 from pvvae.data.video.clip_files import read_array
 from pvvae.data.video.conversion import coded_frame, tag_colours
-from pvvae.data.video.crops import resize_short_side
+from pvvae.data.video.crops import per_stack, resize_all_to_cover
 from pvvae.data.video.encoders import REPEATABLE, SLOWEST
 from pvvae.data.video.flaws import FlawFinder
 from pvvae.data.video.scene_cuts import with_cuts
@@ -133,15 +133,19 @@ class Cutting:
         made = kept = begin = 0
         last = -1
         clip: list[Frames] = []
+        waiting: list[Frames] = []  # small frames are resized together
         for at, frame, begins in self.kept():
             if begins:
-                clip, kept = [], 0
+                clip, waiting, kept = [], [], 0
             if at == last:
                 continue  # it ended a clip, and is still shown
             if made != most and kept % self.settings.stride == 0:
-                begin = begin if clip else at
+                begin = begin if clip or waiting else at
                 self.flaws.add(frame)
-                clip.append(self.resized(frame))
+                waiting.append(frame)
+                if len(waiting) in (per_stack(frame), wanted - len(clip)):
+                    clip += list(self.resized(waiting))
+                    waiting = []
             kept += 1
             if len(clip) == wanted:
                 self.looks.append(look(clip[0]))
@@ -150,9 +154,10 @@ class Cutting:
                 self._is_enough = made == most and not self.settings.drop_cuts
         self.end()
 
-    def resized(self, frame: Frames) -> Frames:
-        """A frame at the size of the clips."""
-        return resize_short_side(frame, self.settings.stored_side(min(frame.shape[:2])))
+    def resized(self, frames: Sequence[Frames]) -> Sequence[Frames] | Frames:
+        """Frames at the size of the clips."""
+        side = self.settings.stored_side(min(frames[0].shape[:2]))
+        return resize_all_to_cover(frames, height=side, width=side)
 
     def kept(self) -> Iterator[tuple[int, Frames, bool]]:
         """Yield (index, pixels, starts a new shot) for each frame kept at the target rate.
@@ -356,7 +361,7 @@ def _videos(cutting: Cutting) -> Iterator[Stored]:
         last = at
         if kept % settings.stride == 0:
             cutting.flaws.add(frame)
-            small = cutting.resized(frame)
+            small = cutting.resized([frame])[0]
             if file is None:
                 begin = at
                 cutting.looks.append(look(small))

@@ -500,6 +500,11 @@ class FolderPacker:
                 contents=tuple(content for content, _ in identities),
                 settings=self.settings,
                 clips=sum(self._clips[identity] for identity in identities),
+                rates={
+                    name: self.headers[name].fps
+                    for name in (self.sources[identity].name for identity in identities)
+                    if name in self.headers
+                },
                 is_held_out=self.out.name == "held_out",
             )
             for number, (identities, most) in plan.items()

@@ -214,6 +214,8 @@ class UnitWork:
     """A guess at the clips that it will have."""
     spoilt: Mapping[int, str] = field(default_factory=dict)
     """Sources that are not to be opened, and why."""
+    rates: Mapping[str, float] = field(default_factory=dict)
+    """The frame rates that headers gave, by the name of the source, which saves opening it."""
     is_held_out: bool = False
     is_again: bool = False
     """Whether it replaces the unit at place ``number`` of the folder's records."""
@@ -345,9 +347,9 @@ def _packed(
     Raises:
         ConfigError: if it cannot be read to its end; its first clips may be written by then.
     """
-    settings, is_video = work.settings, source.is_video_file
-    told = source.listing or (probe(source.file(), name=str(source.path)) if is_video else None)
-    fps = told.fps if told else 0.0
+    settings, fps = work.settings, work.rates.get(source.name, 0.0)
+    if not fps and source.is_video_file:
+        fps = (source.listing or probe(source.file(), name=str(source.path))).fps
     cutting = Cutting(source, settings, fps=fps, is_held_out=work.is_held_out)
     places: list[ClipPlace] = []
     for sample in stored(cutting, again=other is not None):

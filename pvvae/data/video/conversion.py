@@ -184,15 +184,14 @@ class Colours:
         if not same or height % 2 or frame.format.name not in QUICK:
             out[:] = self._converted(frame, "rgb24", height=height, width=width).to_ndarray()
             return
-        sides = [_widened(side, size) for side, size in zip(part, (height, width), strict=True)]
-        if width % 2 or sides == [slice(0, height), slice(0, width)]:
-            sides = [slice(0, height), slice(0, width)]
-        else:
-            frame = self._cut_out(frame, *sides)
-        rows, columns = (
-            slice(side.start - wide.start, side.stop - wide.start)
-            for side, wide in zip(part, sides, strict=True)
-        )
+        rows, columns = part
+        if not width % 2 and part != (whole := everything(height, width)):
+            sides = _widened(rows, height), _widened(columns, width)
+            frame = frame if sides == whole else self._cut_out(frame, *sides)
+            rows, columns = (
+                slice(side.start - wide.start, side.stop - wide.start)
+                for side, wide in zip(part, sides, strict=True)
+            )
         planes = self._converted(frame, "gbrp", height=frame.height, width=frame.width).planes
         green, blue, red = (plane_values(plane, np.uint8)[rows, columns] for plane in planes)
         cv2.merge((red, green, blue), dst=out[part])

@@ -1,6 +1,8 @@
 """Scaling and cropping uint8 frames, with a fixed or moving crop."""
 
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
+from itertools import batched
 from math import ceil, floor
 from typing import Literal
 
@@ -18,6 +20,53 @@ CropBox = tuple[float, float, float, float]
 """Left, top, right and bottom edge."""
 
 
+STACKED = 2**17
+"""The most pixels that are resized in one call, so that small ones share its cost."""
+
+
+def per_stack(frame: Frames) -> int:
+    """The number of frames of this size that are best resized together."""
+    return max(STACKED // int(frame.shape[0] * frame.shape[1]), 1)
+
+
+def resize_frames(
+    frames: Sequence[Frames] | Frames,
+    *,
+    height: int,
+    width: int,
+    box: CropBox | None = None,
+    kernel: Image.Resampling = Image.Resampling.BICUBIC,
+    grey: bool = False,
+) -> Frames:
+    """Resize ``box`` of equally sized frames, or of their luminance, as Pillow resizes each.
+
+    Pillow resizes one side and then the other, and rounds in between. Each pass gives the same
+    bytes for many frames at once, if they are joined along the side that it leaves alone.
+    """
+    count, (rows, columns) = len(frames), frames[0].shape[:2]
+    left, top, right, bottom = box = box or (0, 0, columns, rows)
+
+    def resized(pixels: Frames, size: tuple[int, int], part: CropBox) -> Frames:
+        image = Image.fromarray(pixels)
+        image = image.convert("L") if grey and pixels.ndim == 3 else image
+        return np.asarray(image.resize(size, kernel, part))
+
+    def across(some: Sequence[Frames] | Frames) -> Frames:
+        tall = np.concatenate(some)
+        tall = resized(tall, (width, len(tall)), (left, 0, right, len(tall)))
+        return tall.reshape(count, -1, *tall.shape[1:])
+
+    def down(some: Sequence[Frames] | Frames) -> Frames:
+        wide = np.concatenate(some, axis=1)
+        wide = resized(wide, (wide.shape[1], height), (0, top, wide.shape[1], bottom))
+        return wide.reshape(height, count, -1, *wide.shape[2:]).swapaxes(0, 1)
+
+    if count == 1:
+        return resized(frames[0], (width, height), box)[None]
+    is_height_first = rows - height > max(2 * (columns - width), 0)  # Pillow's own choice
+    return across(down(frames)) if is_height_first else down(across(frames))
+
+
 def resize_short_side(frame: Frames, short_side: int) -> Frames:
     """One frame (H, W, 3) with its shorter side at ``short_side``, antialiased.
 
@@ -32,26 +81,35 @@ def resize_to_cover(frame: Frames, *, height: int, width: int) -> Frames:
 
     It resamples as :func:`resize_short_side` does, and equals it for a square target.
     """
-    rows, columns = frame.shape[:2]
+    resized: Frames = resize_all_to_cover([frame], height=height, width=width)[0]
+    return resized
+
+
+def resize_all_to_cover(
+    frames: Sequence[Frames], *, height: int, width: int
+) -> Sequence[Frames] | Frames:
+    """:func:`resize_to_cover` for equally sized frames."""
+    rows, columns = frames[0].shape[:2]
     scale = max(height / rows, width / columns)
-    size = (max(round(columns * scale), width), max(round(rows * scale), height))
-    if size == (columns, rows):
-        return frame
-    return np.asarray(Image.fromarray(frame).resize(size, Image.Resampling.BICUBIC))
+    width, height = max(round(columns * scale), width), max(round(rows * scale), height)
+    if (height, width) == (rows, columns):
+        return frames
+    return resize_frames(frames, height=height, width=width)
 
 
-def cut_out(frame: Frames, *, box: CropBox, height: int, width: int) -> Frames:
-    """Crop a frame (H, W, 3) to ``box``, and resize it to (height, width)."""
+def _cut_out(clip: Frames, *, box: CropBox, height: int, width: int) -> Iterator[Frames]:
+    """Each frame of a clip (T, H, W, 3), cropped to ``box`` and resized to (height, width)."""
     left, top, right, bottom = (round(edge) for edge in box)
     if (bottom - top, right - left) == (height, width):  # nothing to resample: exact pixels
-        return frame[top:bottom, left:right]
-    image = Image.fromarray(frame)
-    return np.asarray(image.resize((width, height), Image.Resampling.BICUBIC, box=box))
+        yield from clip[:, top:bottom, left:right]
+        return
+    for stack in batched(clip, per_stack(clip[0]), strict=False):
+        yield from resize_frames(stack, height=height, width=width, box=box)
 
 
 def crop_resize(clip: Frames, *, box: CropBox, height: int, width: int) -> Frames:
     """Crop a clip (T, H, W, 3) to ``box``, and resize it to (height, width)."""
-    return np.stack([cut_out(frame, box=box, height=height, width=width) for frame in clip])
+    return np.stack(list(_cut_out(clip, box=box, height=height, width=width)))
 
 
 # --- Fixed crops
@@ -93,8 +151,8 @@ class Crop:
             ConfigError: if the frames are smaller than the result.
         """
         box = self.box(*clip.shape[1:3])
-        for frame, target in zip(clip, out, strict=True):
-            part = cut_out(frame, box=box, height=self.height, width=self.width)
+        parts = _cut_out(clip, box=box, height=self.height, width=self.width)
+        for part, target in zip(parts, out, strict=True):
             if mirrored:  # numpy takes 17 times as long to turn pixels of 3 bytes
                 cv2.flip(part, 1, dst=target)
             else:

@@ -8,6 +8,7 @@ import numpy as np
 from numpy.typing import NDArray
 from PIL import Image
 
+from pvvae.data.video.crops import per_stack, resize_frames
 from pvvae.data.video.video import Frames
 
 BLACK, LIT = 12, 32
@@ -49,14 +50,14 @@ class FlawFinder:
         self._frames = self._repeats = 0
         self._levels: list[NDArray[np.float32]] = []  # of each row and each column, the highest
         self._has_margin = True
-        self._cells: NDArray[np.int16] | None = None
+        self._waiting: list[Frames] = []
+        self._cells = np.empty((0, CELLS, CELLS), np.int16)  # of the last frame that was compared
         self._changes: list[int] = []
         self._last_hold = 0
         self._intervals: Counter[int] = Counter()
 
     def add(self, frame: Frames) -> None:
         """Look at the next frame (H, W, 3)."""
-        self._frames += 1
         down, across = (max(side // SAMPLES, 1) for side in frame.shape[:2])
         if self._has_margin:  # most videos are cleared by their first frame
             rows = frame[:, ::across].mean((1, 2), np.float32)
@@ -65,11 +66,21 @@ class FlawFinder:
                 map(np.maximum, self._levels or (rows, columns), (rows, columns), strict=True)
             )
             self._has_margin = any(min(side[0], side[-1]) <= BLACK for side in self._levels)
-        green = Image.fromarray(np.ascontiguousarray(frame[::down, ::across, 1]))
-        cells = np.asarray(green.resize((CELLS, CELLS), Image.Resampling.BOX), np.int16)
-        if self._cells is not None:
-            self._count(int(np.abs(cells - self._cells).max()))
-        self._cells = cells
+        self._waiting.append(np.ascontiguousarray(frame[::down, ::across, 1]))
+        if len(self._waiting) == per_stack(self._waiting[0]):
+            self._compare()
+
+    def _compare(self) -> None:
+        """Count the repeats among the frames that wait."""
+        green, self._waiting = self._waiting, []
+        if green:
+            cells = resize_frames(green, height=CELLS, width=CELLS, kernel=Image.Resampling.BOX)
+            self._frames += not len(self._cells)
+            levels = np.concatenate([self._cells, cells])
+            for change in np.abs(np.diff(levels, axis=0)).max((1, 2)).tolist():
+                self._frames += 1
+                self._count(change)
+            self._cells = levels[-1:]
 
     def _count(self, change: int) -> None:
         """Count the frames that stood still between this change and the last large one."""
@@ -85,6 +96,7 @@ class FlawFinder:
 
     def found(self) -> Flaws:
         """The flaws of all frames so far."""
+        self._compare()
         counts = self._intervals
         usual = max((counts[interval] + counts[interval + 1] for interval in counts), default=0)
         is_regular = usual >= max(2, 0.6 * counts.total())

@@ -2,12 +2,13 @@
 
 from collections import deque
 from collections.abc import Iterable, Iterator, Sequence
-from itertools import chain, groupby, repeat
+from itertools import batched, chain, groupby, repeat
 
 import numpy as np
 from numpy.typing import NDArray
 from PIL import Image
 
+from pvvae.data.video.crops import per_stack, resize_frames
 from pvvae.data.video.video import Frames
 
 CUT_DIFFERENCE = 12.0
@@ -18,6 +19,7 @@ and PySceneDetect 8 to 10. It does not find dissolves or fades."""
 CUT_RATIO = 3.0
 """How far a cut stands out from the median change of its neighbours; a fast pan does not."""
 
+_ROWS, _COLUMNS = 27, 48
 _NEIGHBOURS = 3  # on either side; ours: a shot of the test videos lasts longer
 _REPEAT = 1.0  # a smaller change is the same picture, encoded again
 _HELD = 5  # repeats in a row that are a lower frame rate, and no pause: 10 a second stored as 60
@@ -48,22 +50,28 @@ def hard_cuts(frames: Iterable[Frames]) -> tuple[list[int], int]:
 
 def _changes(frames: Iterable[Frames]) -> Iterator[tuple[Frames, float | None]]:
     """Yield each frame with its luminance change from the previous one; None for the first."""
-    previous: NDArray[np.float32] | None = None
-    for frame in frames:
-        small = Image.fromarray(frame).convert("L").resize((48, 27), Image.Resampling.BOX)
-        now = np.asarray(small, np.float32)
-        yield frame, None if previous is None else _change(previous, now)
-        previous = now
+    last = np.empty((0, _ROWS, _COLUMNS), np.float32)
+    for _, alike in groupby(frames, lambda frame: frame.shape):
+        first = next(alike)
+        for stack in batched(chain([first], alike), per_stack(first), strict=False):
+            small = resize_frames(
+                stack, height=_ROWS, width=_COLUMNS, kernel=Image.Resampling.BOX, grey=True
+            )
+            levels = np.concatenate([last, small], dtype=np.float32)
+            changes = _between(levels.reshape(len(levels), -1))
+            yield from zip(stack, changes if len(last) else [None, *changes], strict=True)
+            last = levels[-1:]
 
 
-def _change(before: NDArray[np.float32], after: NDArray[np.float32]) -> float:
-    """Mean absolute change. In dark frames, that of the pattern is amplified; a flicker is not."""
-    step = after - before
-    plain = float(np.abs(step).mean())
-    if plain < _REPEAT or (contrast := float(max(before.std(), after.std()))) >= _CONTRAST:
-        return plain
-    gain = _CONTRAST / max(contrast, _CONTRAST / _GAIN)
-    return max(plain, gain * float(np.abs(step - step.mean()).mean()))
+def _between(levels: NDArray[np.float32]) -> list[float]:
+    """Mean absolute changes. In dark frames, that of the pattern is amplified; a flicker is not."""
+    steps, deviations = np.diff(levels, axis=0), levels.std(1).astype(float)
+    plain, contrast = np.abs(steps).mean(1), np.maximum(deviations[:-1], deviations[1:])
+    gain = _CONTRAST / np.maximum(contrast, _CONTRAST / _GAIN)
+    pattern = gain * np.abs(steps - steps.mean(1, keepdims=True)).mean(1)
+    is_dark = (plain >= _REPEAT) & (contrast < _CONTRAST)
+    changes: list[float] = np.where(is_dark, np.maximum(plain, pattern), plain).tolist()
+    return changes
 
 
 def _stands_out(changes: Sequence[float | None]) -> bool:

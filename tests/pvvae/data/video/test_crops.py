@@ -2,8 +2,9 @@
 
 import numpy as np
 import pytest
+from PIL import Image
 
-from pvvae.data.video.crops import Crop
+from pvvae.data.video.crops import Crop, resize_frames
 from pvvae.data.video.video import read_frames, write_video
 from pvvae.errors import ConfigError
 
@@ -55,3 +56,17 @@ def test_a_part_that_shrinks_as_it_becomes_rgb_is_that_of_pillow_nearly(size, sc
     assert shrunk.shape == ((3, 24, 32, 3) if small else whole.shape)
     apart = np.abs(crop(shrunk).astype(int) - crop(whole))
     assert apart.mean() < 1 if small else not apart.any()
+
+
+@pytest.mark.parametrize("kernel", [Image.Resampling.BICUBIC, Image.Resampling.BOX])
+def test_frames_that_are_resized_together_equal_pillows_of_each(kernel):
+    chance = np.random.default_rng(0)
+    for _ in range(300):
+        count, rows, columns, height, width = chance.integers(1, (40, 90, 90, 60, 60)).tolist()
+        frames = chance.integers(0, 256, (count, rows, columns, 3), np.uint8)
+        box = (chance.uniform((0, 0, 0.6, 0.6), (0.4, 0.4, 1, 1)) * ((columns, rows) * 2)).tolist()
+        box, grey = tuple(box) if chance.random() < 0.5 else None, chance.random() < 0.5
+        images = (Image.fromarray(one).convert("L" if grey else "RGB") for one in frames)
+        each = np.stack([image.resize((width, height), kernel, box) for image in images])
+        found = resize_frames(frames, height=height, width=width, box=box, kernel=kernel, grey=grey)
+        assert np.array_equal(found, each), (frames.shape, height, width, box)
