@@ -98,9 +98,11 @@ def check(config: Any) -> None:
 
 def numbers(hint: Any, value: Any, path: str = "") -> Iterator[tuple[str, Range, float]]:
     """All numbers in ``value`` that its type declares a range for: path, range, number."""
+    if value is None or isinstance(value, str | bool):
+        return
     origin, inner = get_origin(hint), get_args(hint)
     if origin is Annotated:
-        if isinstance(value, int | float) and not isinstance(value, bool):
+        if isinstance(value, int | float):
             yield path, declared(hint), value
     elif origin is Union:
         for option in inner:

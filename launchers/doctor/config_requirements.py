@@ -13,6 +13,7 @@ from arch.interface import Backbone
 from launchers.doctor.devices import cuda_error, has_usable_gpu
 from launchers.doctor.findings import Finding, Wanted, register_check
 from pvvae.config import encode
+from pvvae.config.codec import SCALARS
 from pvvae.denoiser.config import DenoiserTrainingConfig
 from pvvae.engine import check_precision
 from pvvae.errors import ConfigError
@@ -148,7 +149,8 @@ def _values(plain: Any, key: str) -> list[Any]:
         parts: Sequence[Any] = list(plain.values())
     else:
         parts = plain if isinstance(plain, list | tuple) else []
-    return [*found, *(value for part in parts for value in _values(part, key))]
+    nested = (part for part in parts if type(part) not in SCALARS)
+    return [*found, *(value for part in nested for value in _values(part, key))]
 
 
 def _device() -> Device | None:

@@ -5,6 +5,7 @@ A block that is given in part is merged with its field's default. ``null`` means
 
 import dataclasses
 import difflib
+import functools
 import traceback
 import typing
 from collections.abc import Mapping
@@ -16,6 +17,9 @@ from pvvae.config.overrides import merge
 from pvvae.errors import ConfigError, one_line, quoted, said_of, shown
 
 # --- Decoding and encoding
+
+SCALARS = frozenset({int, float, str, bool, type(None)})
+"""Most values have these types, and a large study walks millions, so they are looked for first."""
 
 
 class _OutOfRangeError(ConfigError):
@@ -67,11 +71,14 @@ def encode(config: Any) -> Any:
     A field with the metadata ``omit_default`` is left out while it has its default, so adding such
     a key changes no stored config, export or digest.
     """
+    if type(config) in SCALARS:
+        return config
     if dataclasses.is_dataclass(config) and not isinstance(config, type):
-        fields = {f.name: encode(getattr(config, f.name)) for f in dataclasses.fields(config)}
+        fields = {}
         for field in dataclasses.fields(config):
-            if omits_default(field) and fields[field.name] == encode(field.default):
-                del fields[field.name]
+            value = encode(getattr(config, field.name))
+            if not (field.metadata and omits_default(field) and value == encode(field.default)):
+                fields[field.name] = value
         name = getattr(type(config), "name", None)
         return {"name": name, **fields} if isinstance(name, str) else fields
     if isinstance(config, tuple | list):
@@ -100,6 +107,8 @@ def _join(where: str, key: str) -> str:
 
 
 def _value(target: Any, data: Any, where: str) -> Any:
+    if type(data) is target and target in SCALARS:
+        return data
     origin = get_origin(target)
     if origin is Annotated:
         return _number(target, data, where)
@@ -125,8 +134,8 @@ def _value(target: Any, data: Any, where: str) -> Any:
 
 
 def _optional(target: Any, data: Any, where: str) -> Any:
-    options = [option for option in get_args(target) if option is not type(None)]
-    if data is None and len(options) < len(get_args(target)):
+    options = [option for option in target.__args__ if option is not type(None)]
+    if data is None and len(options) < len(target.__args__):
         return None
     failures = []
     for option in options:
@@ -139,7 +148,7 @@ def _optional(target: Any, data: Any, where: str) -> Any:
 
 
 def _number(target: Any, data: Any, where: str) -> Any:
-    value, allowed = _value(get_args(target)[0], data, where), ranges.declared(target)
+    value, allowed = _value(target.__origin__, data, where), ranges.declared(target)
     if value not in allowed:
         raise _OutOfRangeError(f"{where}: must be {allowed.wanted(value)}, got {data!r}")
     return value
@@ -189,9 +198,9 @@ def _dataclass(target: Any, data: Any, where: str) -> Any:
     values = {}
     for name, field in fields.items():
         if name in data:
-            block = block_default(field)
+            block = _block_defaults(target)[name] if isinstance(data[name], Mapping) else None
             given = merge({name: block}, {name: data[name]})[name] if block else data[name]
-            values[name] = _value(hints[name], given, _join(where, name))
+            values[name] = _value(hints[name], given, f"{where}.{name}" if where else name)
         elif field.default is dataclasses.MISSING and field.default_factory is dataclasses.MISSING:
             raise ConfigError(f"{_join(where, name)}: missing; {_called(target)} needs this key")
     try:
@@ -200,6 +209,11 @@ def _dataclass(target: Any, data: Any, where: str) -> Any:
         raise
     except (ValueError, ArithmeticError) as error:
         raise ConfigError(f"{where}: {error}" if where else str(error)) from None
+
+
+@functools.cache
+def _block_defaults(target: Any) -> dict[str, dict[str, Any]]:
+    return {field.name: block_default(field) for field in dataclasses.fields(target)}
 
 
 def block_default(field: dataclasses.Field[Any]) -> dict[str, Any]:

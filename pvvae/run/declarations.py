@@ -113,4 +113,5 @@ def _strings(value: Any, key: str, is_registered: bool = False) -> Iterator[tupl
         yield from _strings(item, f"{key}[{i}]", is_registered)
     for name, item in value.items() if isinstance(value, Mapping) else ():
         inside = is_registered or (bool(key) and "name" in value)
-        yield from _strings(item, f"{key}.{name}".removeprefix("."), inside)
+        if item is not None and not isinstance(item, int | float):
+            yield from _strings(item, f"{key}.{name}".removeprefix("."), inside)

@@ -50,7 +50,8 @@ def tokens_and_mask(name):
 
 def flex_through(backend, name, monkeypatch):
     """Uncompiled attention by flex, which compiles its own kernel."""
-    kernel = torch.compile(kernels.flex_attention, backend=backend, dynamic=False)
+    flex = kernels.loaded(kernels.FLEX).flex_attention
+    kernel = torch.compile(flex, backend=backend, dynamic=False)
     monkeypatch.setattr(kernels, "_compiled", lambda: kernel)
     x, mask = tokens_and_mask(name)
     with FAKE:

@@ -19,7 +19,6 @@ from einops import rearrange
 from torch import Tensor
 from torch.autograd.function import once_differentiable
 from torch.nn.attention import SDPBackend, sdpa_kernel
-from torch.nn.attention.flex_attention import BlockMask, create_block_mask, flex_attention
 
 from arch.layers.attention.mask import IntervalMask, Mask, PrefixMask
 
@@ -382,6 +381,8 @@ CACHED_MASKS = 64
 
 RECOMPILE_LIMIT = 1024
 """The most shapes to compile. Past torch's default of 8, flex attention would store all logits."""
+FLEX = "torch.nn.attention.flex_attention"
+"""It is imported when it is needed, since it imports sympy, which takes half a second."""
 
 
 class FlexKernel:
@@ -402,7 +403,7 @@ class FlexKernel:
     def __call__(self, q: Tensor, k: Tensor, v: Tensor, mask: Mask) -> Tensor:
         """(B, heads, N, D) and (B, heads, M, D) -> (B, heads, N, D)."""
         blocks = None if mask is None else block_mask(mask, q.shape[2], q.device)
-        kernel: Any = flex_attention
+        kernel: Any = loaded(FLEX).flex_attention
         if q.is_cuda and not torch.compiler.is_compiling():
             kernel = _compiled()
         out: Tensor = kernel(q, k, v, block_mask=blocks)
@@ -410,7 +411,7 @@ class FlexKernel:
 
 
 @lru_cache(maxsize=CACHED_MASKS)
-def block_mask(mask: IntervalMask | PrefixMask, queries: int, device: torch.device) -> BlockMask:
+def block_mask(mask: IntervalMask | PrefixMask, queries: int, device: torch.device) -> Any:
     """Convert a mask to flex attention's ``BlockMask``, which is cached for all layers."""
     begin, end = mask.bounds(queries) if isinstance(mask, PrefixMask) else mask.bounds(device)
 
@@ -419,7 +420,7 @@ def block_mask(mask: IntervalMask | PrefixMask, queries: int, device: torch.devi
         return (begin[row, query] <= key) & (key < end[row, query])
 
     clips = len(begin) if len(begin) > 1 else None
-    return create_block_mask(sees, clips, None, queries, mask.keys, device=str(device))
+    return loaded(FLEX).create_block_mask(sees, clips, None, queries, mask.keys, device=str(device))
 
 
 @cache
@@ -427,7 +428,7 @@ def _compiled() -> Callable[..., Any]:
     limits = torch._dynamo.config
     limits.recompile_limit = max(limits.recompile_limit, RECOMPILE_LIMIT)
     limits.accumulated_recompile_limit = max(limits.accumulated_recompile_limit, RECOMPILE_LIMIT)
-    return torch.compile(flex_attention, dynamic=False)
+    return torch.compile(loaded(FLEX).flex_attention, dynamic=False)
 
 
 # --- Short sequences

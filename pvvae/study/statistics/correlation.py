@@ -8,8 +8,8 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 
 import numpy as np
+import scipy  # which imports scipy.stats when it is first used, since that takes a second
 from scipy.special import nctdtrinc, ndtri, stdtrit
-from scipy.stats import pearsonr, rankdata
 
 from pvvae.study.statistics.effects import POWER, Floats, student_reach
 
@@ -99,7 +99,7 @@ def relation(
         pearson=pearson,
         detectable=_detectable(pearson, runs=len(parts), units=len(counts) - 1),
         spearman=correlation(ranked(parts), counts),
-        chance=float(pearsonr(across, up).pvalue),
+        chance=float(scipy.stats.pearsonr(across, up).pvalue),
         slope=float(slopes[0]),
         intercept=float(intercepts[0]),
         band=(low, high),
@@ -151,7 +151,7 @@ def ranked(parts: Sequence[XY]) -> list[XY]:
     """Replace x and y by their ranks over all parts; ties get their mean rank."""
     ends = np.cumsum([len(x) for x, _ in parts])[:-1]
     x, y = (
-        np.split(rankdata(np.concatenate(each).round(12)), ends)
+        np.split(scipy.stats.rankdata(np.concatenate(each).round(12)), ends)
         for each in zip(*parts, strict=True)
     )
     return list(zip(x, y, strict=True))

@@ -66,7 +66,7 @@ def test_flex_is_compiled_for_more_than_eight_shapes(monkeypatch):
     backend = mock.Mock(side_effect=lambda graph, inputs: graph)
     counting = partial(torch.compile, backend=lambda graph, inputs: backend(graph, inputs))
     monkeypatch.setattr(torch, "compile", counting)
-    monkeypatch.setattr(kernels, "flex_attention", lambda x: x + 1)
+    monkeypatch.setattr(kernels.loaded(kernels.FLEX), "flex_attention", lambda x: x + 1)
     with torch._dynamo.config.patch(recompile_limit=8):
         kernel = kernels._compiled.__wrapped__()
         for size in range(2, 12):
