@@ -111,10 +111,12 @@ def psnr_protocol(rows: Sequence[Mapping[str, Tensor]]) -> dict[str, str]:
 # --- Structural similarity
 
 _WINDOW, _SIGMA = 11, 1.5  # Wang et al., "Image Quality Assessment" (2004), section III-C
+_BELL = np.exp(-np.square(np.arange(_WINDOW) - _WINDOW // 2) / (2 * _SIGMA**2))
+_WEIGHTS = (_BELL / _BELL.sum()).tolist()
 _C1, _C2 = 0.01**2, 0.03**2  # its K1 and K2, for pixels of range 1
 
-_CHUNK = 12
-"""Image planes per batch of SSIM. Ours: about 100 MB of float64 at 256 x 256."""
+_CHUNK = {"cpu": 2**16, "cuda": 2**22}
+"""Pixels per batch of SSIM. Ours: few enough for a CPU's cache, and more for a GPU."""
 
 
 def frame_ssim(recon: Tensor, x: Tensor) -> Tensor:
@@ -131,12 +133,9 @@ def frame_ssim(recon: Tensor, x: Tensor) -> Tensor:
         raise ConfigError(f"SSIM needs frames of {_WINDOW} pixels a side, got {tuple(x.shape[3:])}")
     one, other = (rearrange(clip, "b c t h w -> (b t c) 1 h w") for clip in (recon, x))
     # float64: in float32 the difference of squares below is off by more than C2 in flat regions.
-    values = torch.cat(
-        [
-            _ssim(*pair)
-            for pair in zip(torch.split(one, _CHUNK), torch.split(other, _CHUNK), strict=True)
-        ]
-    )
+    planes = max(_CHUNK["cuda" if x.is_cuda else "cpu"] // one[0].numel(), 1)
+    pairs = zip(torch.split(one, planes), torch.split(other, planes), strict=True)
+    values = torch.cat([_ssim(*pair) for pair in pairs])
     channels: Tensor = rearrange(values, "(b t c) -> b t c", b=x.shape[0], c=x.shape[1])
     return channels.mean(dim=2)
 
@@ -144,27 +143,22 @@ def frame_ssim(recon: Tensor, x: Tensor) -> Tensor:
 def _ssim(one: Tensor, other: Tensor) -> Tensor:
     """SSIM (N,) of planes (N, 1, H, W)."""
     one, other = one.double(), other.double()
-    maps = torch.cat((one, other, one.square(), other.square(), one * other), dim=1)  # (N, 5, H, W)
-    mean1, mean2, square1, square2, product = _blur(maps).unbind(dim=1)
-    variances = square1 - mean1.square() + square2 - mean2.square()
-    covariance = product - mean1 * mean2
-    likeness = (2 * mean1 * mean2 + _C1) * (2 * covariance + _C2)
-    return (likeness / ((mean1.square() + mean2.square() + _C1) * (variances + _C2))).mean(
-        dim=(1, 2)
-    )
+    # SSIM needs only the sum of the two variances, so four maps are blurred.
+    maps = torch.cat((one, other, one.square() + other.square(), one * other), dim=1)
+    mean1, mean2, squares, product = _blur(maps).unbind(dim=1)
+    crossed, squared = mean1 * mean2, mean1.square() + mean2.square()
+    likeness = (2 * crossed + _C1) * (2 * (product - crossed) + _C2)
+    return (likeness / ((squared + _C1) * (squares - squared + _C2))).mean(dim=(1, 2))
 
 
 def _blur(maps: Tensor) -> Tensor:
     """Gaussian mean of every full window: (N, K, H, W) -> (N, K, H - 10, W - 10)."""
-    offsets = torch.arange(_WINDOW, dtype=torch.float64) - _WINDOW // 2
-    weights = torch.exp(-offsets.square() / (2 * _SIGMA**2))
-    weights = weights / weights.sum()
     for dim in (2, 3):
         size = maps.shape[dim] - _WINDOW + 1
-        total = torch.zeros_like(maps.narrow(dim, 0, size))
-        for offset, weight in enumerate(weights.tolist()):
+        total = maps.narrow(dim, 0, size) * _WEIGHTS[0]
+        for offset in range(1, _WINDOW):
             # Shifted sums are four times as fast as a float64 convolution here.
-            total.add_(maps.narrow(dim, offset, size), alpha=weight)
+            total.add_(maps.narrow(dim, offset, size), alpha=_WEIGHTS[offset])
         maps = total
     return maps
 

@@ -256,6 +256,10 @@ def features(rows: Sequence[ItemRow], kind: str) -> Iterator[torch.Tensor]:
     return (row[f"{FEATURES}{kind}"] for row in rows if f"{FEATURES}{kind}" in row)
 
 
+PIXELS_AT_ONCE = 17 * 256 * 256
+"""The most pixels of a pair that are compared in one batch, which is one of the paper's clips."""
+
+
 class ClipMeasurer:
     """Reads clips and measures them."""
 
@@ -316,13 +320,22 @@ class ClipMeasurer:
         return row
 
     def _of_pair(self, real: Frames, generated: Frames) -> dict[str, torch.Tensor]:
+        """The per-frame metrics, from a few frames at a time, since floats take much memory."""
+        step = max(PIXELS_AT_ONCE // real[0, ..., 0].size, 1)
+        cuts = range(step, len(real), step)
+        parts = list(
+            map(self._of_frames, np.split(real, cuts), np.split(generated, cuts), strict=True)
+        )
+        return {name: torch.cat([part[name] for part in parts], dim=-1) for name in parts[0]}
+
+    def _of_frames(self, real: Frames, generated: Frames) -> dict[str, torch.Tensor]:
         x, recon = (to_pixels(clip).to(self.device) for clip in (real, generated))
-        row = {}
+        row, units = {}, (to_unit(recon), to_unit(x))
         if self.question.asks("psnr"):
-            row["psnr"] = frame_psnr(to_unit(recon), to_unit(x))
+            row["psnr"] = frame_psnr(*units)
             row["flat"] = flat_frames(real)
         if self.question.asks("ssim"):
-            row["ssim"] = frame_ssim(to_unit(recon), to_unit(x))
+            row["ssim"] = frame_ssim(*units)
         if self.question.asks("lpips"):
             row["lpips"] = self.perceptual(recon, x)
         return row

@@ -42,7 +42,7 @@ def test_identical_frames_are_fully_similar_even_where_flat(photograph):
 
 def test_it_does_not_matter_how_many_planes_go_at_a_time(noisy, photograph, monkeypatch):
     whole = frame_ssim(noisy, photograph)
-    monkeypatch.setattr(pixel_errors, "_CHUNK", 5)
+    monkeypatch.setattr(pixel_errors, "_CHUNK", {"cpu": 1})
     assert torch.equal(frame_ssim(noisy, photograph), whole)
 
 
