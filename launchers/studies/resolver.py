@@ -271,6 +271,7 @@ class CellSets:
         self._study, self._resolver, self._stated = study, resolver, stated
         self._known: dict[tuple[str, ...], Sets] = {}
         self._open: set[tuple[str, ...]] = set()
+        self._micro_batches: dict[str, list[Any]] = {}
         path = Path(study.folder, BUDGETS)
         stored = read_object(path) if path.is_file() else {}
         self.counts: dict[str, float] = formats.check(stored, path)
@@ -414,8 +415,11 @@ class CellSets:
 
         def of_networks() -> float:
             planned, sp_size = work()
-            micro_batches = [micro_batch_flops(planned, bucket) for bucket in planned.buckets]
-            each = step_flops(planned, micro_batches, processes=sp_size).all_processes
+            seen = self._micro_batches if is_whole else {}
+            # A budget counts a network at the baseline's steps, and then at its own.
+            if (key := _name_of([content[0] | {"steps": None}, *content[1:], code])) not in seen:
+                seen[key] = [micro_batch_flops(planned, bucket) for bucket in planned.buckets]
+            each = step_flops(planned, seen[key], processes=sp_size).all_processes
             return float(planned.steps * each)
 
         def of_optimizer() -> float:

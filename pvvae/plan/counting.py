@@ -132,8 +132,8 @@ class KnownShapes(LiveStorages):  # type: ignore[no-untyped-call]
             filled = args[place] if place < len(args) else kwargs[name]
         repeats = traits.makes_new or filled is not None
         signature = _signature(func, args, kwargs) if repeats else None
-        if signature in self._inferred:
-            description, work = self._inferred[signature]
+        if known := self._inferred.get(signature):
+            description, work = known
             out = _made(description) if filled is None else filled
         else:
             out = func(*args, **kwargs)
@@ -149,6 +149,13 @@ class KnownShapes(LiveStorages):  # type: ignore[no-untyped-call]
             self.operators[work] += 1
         self.flops += work.flops
         return out
+
+
+class _Operators(KnownShapes):  # type: ignore[no-untyped-call]
+    """Counts operators alone, which saves following each storage until it is freed."""
+
+    def _born(self, storage: torch.UntypedStorage) -> None:
+        pass
 
 
 def _work(flops: int, values: Any) -> Operator:
@@ -225,13 +232,27 @@ def _nothing(*args: Any, **kwargs: Any) -> int:
 def _signature(func: Any, args: tuple[Any, ...], kwargs: dict[str, Any]) -> Any:
     """The cache key of a call; None if one of its tensors is not on the meta device."""
     try:
-        return func, _described(args), _described(tuple(kwargs.items()))
+        return func, _key(args), tuple(kwargs), _key(kwargs.values())
     except _HasNumbersError:
         return None
 
 
 class _HasNumbersError(Exception):
     """A tensor is not on the meta device."""
+
+
+def _key(values: Iterable[Any]) -> tuple[Any, ...]:
+    found: list[Any] = []
+    for value in values:
+        if isinstance(value, Tensor):
+            if not value.is_meta:
+                raise _HasNumbersError
+            found.append((value.size(), value.stride(), value.dtype))
+        elif isinstance(value, (tuple, list)):
+            found.append((tuple, _key(value)))
+        else:
+            found.append((type(value), value))  # 1 and 1.0 are equal, and make other types
+    return tuple(found)
 
 
 def _described(value: Any) -> Any:
@@ -241,7 +262,7 @@ def _described(value: Any) -> Any:
         return _Meta(value.size(), value.stride(), value.dtype)
     if isinstance(value, tuple | list):
         return _Many(type(value), tuple(map(_described, value)))
-    return type(value), value  # 1 and 1.0 are equal, and make other types
+    return (value,)
 
 
 def _made(description: Any) -> Any:
@@ -250,7 +271,7 @@ def _made(description: Any) -> Any:
         return torch.empty_strided(size, stride, dtype=dtype, device="meta")
     if isinstance(description, _Many):
         return description.kind(map(_made, description.items))
-    return description[1]
+    return description[0]
 
 
 # --- Counting a micro-batch, phase by phase
@@ -284,7 +305,7 @@ def flops_in(operators: Counter[Operator]) -> int:
 def operators_of(phases: Phases) -> dict[str, Counter[Operator]]:
     """The kernels of each phase."""
     found = {}
-    with KnownShapes() as known, FusedAttention(), fused_norms(), _torch_linear(), _on_meta():
+    with _Operators() as known, FusedAttention(), fused_norms(), _torch_linear(), _on_meta():
         for name in phases():
             found[name], known.operators = known.operators, Counter()
     return found
