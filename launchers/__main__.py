@@ -16,6 +16,4 @@ if __name__ == "__main__":
     from pvvae.run.processes import follow_lifeline
 
     follow_lifeline()  # end with the process that started this command, such as a study
-    status = main()
-    gc.freeze()  # or the interpreter walks them several times more while it ends
-    sys.exit(status)
+    sys.exit(main())
