@@ -20,13 +20,15 @@ CropBox = tuple[float, float, float, float]
 """Left, top, right and bottom edge."""
 
 
-STACKED = 2**17
-"""The most pixels that are resized in one call, so that small ones share its cost."""
+STACKED, MOST_STACKED = 2**20, 32
+"""The most pixels and frames that wait to be handled together, and so share the cost of calls."""
+JOINED = 2**14
+"""The most pixels of a frame for which joining it with others costs less than a call. Ours."""
 
 
 def per_stack(frame: Frames) -> int:
-    """The number of frames of this size that are best resized together."""
-    return max(STACKED // int(frame.shape[0] * frame.shape[1]), 1)
+    """The number of frames of this size that are best handled together."""
+    return max(min(STACKED // int(frame.shape[0] * frame.shape[1]), MOST_STACKED), 1)
 
 
 def resize_frames(
@@ -63,6 +65,8 @@ def resize_frames(
 
     if count == 1:
         return resized(frames[0], (width, height), box)[None]
+    if rows * columns > JOINED:
+        return np.stack([resized(frame, (width, height), box) for frame in frames])
     is_height_first = rows - height > max(2 * (columns - width), 0)  # Pillow's own choice
     return across(down(frames)) if is_height_first else down(across(frames))
 

@@ -62,7 +62,7 @@ def test_a_part_that_shrinks_as_it_becomes_rgb_is_that_of_pillow_nearly(size, sc
 def test_frames_that_are_resized_together_equal_pillows_of_each(kernel):
     chance = np.random.default_rng(0)
     for _ in range(300):
-        count, rows, columns, height, width = chance.integers(1, (40, 90, 90, 60, 60)).tolist()
+        count, rows, columns, height, width = chance.integers(1, (20, 170, 170, 60, 60)).tolist()
         frames = chance.integers(0, 256, (count, rows, columns, 3), np.uint8)
         box = (chance.uniform((0, 0, 0.6, 0.6), (0.4, 0.4, 1, 1)) * ((columns, rows) * 2)).tolist()
         box, grey = tuple(box) if chance.random() < 0.5 else None, chance.random() < 0.5
