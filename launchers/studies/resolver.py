@@ -388,7 +388,7 @@ class CellSets:
         """FLOPs of all steps of a stage with these overrides."""
         from launchers.planned_items import coming_latents
         from pvvae.plan.compute import micro_batch_flops, optimizer_flops, step_flops
-        from pvvae.plan.cost import cached
+        from pvvae.plan.cost import cached, unscheduled
         from pvvae.plan.stage import stage_of
         from stages import program
 
@@ -417,7 +417,7 @@ class CellSets:
             planned, sp_size = work()
             seen = self._micro_batches if is_whole else {}
             # A budget counts a network at the baseline's steps, and then at its own.
-            if (key := _name_of([content[0] | {"steps": None}, *content[1:], code])) not in seen:
+            if (key := _name_of([unscheduled(content[0]), *content[1:], code])) not in seen:
                 seen[key] = [micro_batch_flops(planned, bucket) for bucket in planned.buckets]
             each = step_flops(planned, seen[key], processes=sp_size).all_processes
             return float(planned.steps * each)

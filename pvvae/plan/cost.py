@@ -4,10 +4,11 @@ import functools
 import hashlib
 import json
 import os
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from contextlib import suppress
 from dataclasses import asdict, dataclass, replace
 from pathlib import Path
+from typing import Any
 
 import torch
 
@@ -16,6 +17,7 @@ import pvvae
 from arch.interface import Backbone
 from pvvae import distributed
 from pvvae.config import encode
+from pvvae.config.overrides import dotted
 from pvvae.config.reading import read_object
 from pvvae.errors import ConfigError
 from pvvae.files import write_json
@@ -37,8 +39,13 @@ from pvvae.training.monitoring.gpus import DEVICES
 from pvvae.training.monitoring.throughput import peak_flops
 from pvvae.vae.config import VAETrainingConfig
 
-NO_WORK = ("run", "init", "tracking", "seed", "tuning")
+NO_WORK = ("run", "init", "tracking", "seed", "tuning", "score_on")
 """Config keys that do not affect the expected cost, and are left out of the cache key."""
+SCHEDULES = (
+    *("steps", "loop", "objective.gan_start", "objective.discriminator_warmup"),
+    *(f"{one}optimizer.{key}" for one in ("", "discriminator_") for key in ("lr", "warmup")),
+)
+"""Keys in which the runs of a sweep or a budget differ, although their steps are the same work."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -118,7 +125,10 @@ def training_cost(
         grid=grid,
         stored=stored,
     )
-    memory, host = configured_memory(stage, processes=processes) if with_memory else (None, 0)
+    memory, host = None, 0
+    if with_memory:
+        name = json.dumps([unscheduled(plain), *asked[1:]], sort_keys=True, default=repr)
+        memory, host = cached(name, lambda: configured_memory(stage, processes=processes))
     one, loop = checkpoint_bytes(stage), stage.loop
     due = stage.steps // loop.checkpoint_every
     cost = Cost(
@@ -135,6 +145,12 @@ def training_cost(
     with suppress(ConfigError, OSError):  # a cache that cannot be written only costs time
         write_json(path, asdict(cost), shared=True)
     return cost
+
+
+def unscheduled(plain: Mapping[str, Any]) -> dict[str, Any]:
+    """A config's values by their paths, without those that say only when and how far it steps."""
+    inside = tuple(f"{key}." for key in SCHEDULES)
+    return {path: one for path, one in dotted(plain).items() if not f"{path}.".startswith(inside)}
 
 
 def cached[PlainT](name: object, compute: Callable[[], PlainT]) -> PlainT:
