@@ -12,9 +12,3 @@
 A study's page is in ``pvvae/study/pages``. The HTML frame, the style sheet and the clip player
 are in ``pvvae/pages``.
 """
-
-from pvvae.report.runs.comparison import comparison
-from pvvae.report.runs.curves import write_plots
-from pvvae.report.runs.page import build_report
-
-__all__ = ["build_report", "comparison", "write_plots"]

@@ -7,7 +7,7 @@ import pytest
 
 from launchers.cli import main
 from pvvae.config.codec import encode
-from pvvae.report import build_report
+from pvvae.report.runs.page import build_report
 from stages.evaluations import evaluate_reconstruction as stage
 from tests.stages.cuts import Killed, dying
 

@@ -13,7 +13,7 @@ from pvvae.data.held_out import held_out_clips
 from pvvae.data.latents.shards import LatentDataset
 from pvvae.data.video.pixels import to_pixels
 from pvvae.data.video.video import read_video
-from pvvae.report import comparison
+from pvvae.report.runs.comparison import comparison
 from tests.pvvae.metrics.small_i3d import small_i3d
 from tests.stages.short import run_stage
 

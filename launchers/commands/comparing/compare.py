@@ -56,7 +56,7 @@ def _compare(arguments: argparse.Namespace) -> int:
         check_output(arguments.out, sources=arguments.runs, overwrite=arguments.overwrite)
 
     from pvvae.files import write_text
-    from pvvae.report import comparison
+    from pvvae.report.runs.comparison import comparison
 
     arguments.named = shlex.join(map(str, arguments.runs))
     text = comparison(arguments.runs, format=arguments.format, anyway=arguments.anyway)

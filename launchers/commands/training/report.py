@@ -46,7 +46,8 @@ def _report(arguments: argparse.Namespace) -> int:
         if folder is not None:
             claim_folder(folder, made_by, names=[name], overwrite=arguments.overwrite)
 
-    from pvvae.report import build_report, write_plots
+    from pvvae.report.runs.curves import write_plots
+    from pvvae.report.runs.page import build_report
 
     for path in write_plots(arguments.runs, arguments.plots) if arguments.plots else ():
         print(path)

@@ -15,8 +15,8 @@ import numpy as np
 import pytest
 
 from pvvae.files import write_array
-from pvvae.report import build_report
 from pvvae.report.runs.live import serve
+from pvvae.report.runs.page import build_report
 from tests.pvvae.lab.analyses import COMMANDS, write_analysis, write_subjects
 
 pytestmark = pytest.mark.browser

@@ -6,7 +6,7 @@ import pytest
 
 from pvvae.errors import ConfigError
 from pvvae.metrics.results import FILE, Results, Value
-from pvvae.report import comparison
+from pvvae.report.runs.comparison import comparison
 
 
 def row(table: str, title: str) -> list[str]:

@@ -8,7 +8,7 @@ import pytest
 import yaml
 
 from pvvae.errors import ConfigError
-from pvvae.report import build_report
+from pvvae.report.runs.page import build_report
 from tests.support.timeless import VOID, without_times
 
 
