@@ -27,13 +27,14 @@ from pvvae.errors import ConfigError, quoted
 from pvvae.study.outcomes import Arm, size_name
 from pvvae.study.scaling.power_law import APART, has_enough_sizes
 from pvvae.study.scaling.power_law_analysis import FEWEST
-from pvvae.study.spec.entries import BASELINE, FLOPS, ClaimEntry
+from pvvae.study.spec.entries import BASELINE, FLOPS, VIDEOS, ClaimEntry
 from pvvae.study.spec.removal import is_users
 from pvvae.study.spec.sections import MergedStudy
 from pvvae.study.spec.study import DeclaredStudy, Study, read_study
 from pvvae.study.wording import millions, named
 
-VIDEOS, PARAMETERS = AXES = "videos", "parameters"
+PARAMETERS = "parameters"
+AXES = VIDEOS, PARAMETERS
 """The factors of the sizes. ``parameters`` is also the variable, and the key of its rows."""
 COMPARISON, SCALING = "backbones", "data_size"
 """The shipped studies that take these variables."""

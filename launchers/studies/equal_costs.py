@@ -6,7 +6,7 @@ from collections.abc import Callable, Mapping
 from dataclasses import replace
 from typing import Any
 
-from launchers.studies.axes import PARAMETERS, SAME_CLIPS, VIDEOS, axis_of
+from launchers.studies.axes import PARAMETERS, SAME_CLIPS, axis_of
 from launchers.studies.networks import FACTOR
 from launchers.studies.resolver import SECONDS, CellSets, Resolver
 from pvvae.errors import ConfigError
@@ -17,6 +17,7 @@ from pvvae.study.runs.kept_rows import CODE
 from pvvae.study.runs.network_facts import facts_of
 from pvvae.study.spec.entries import (
     FLOPS,
+    VIDEOS,
     Answer,
     MeasureEntry,
     Sets,

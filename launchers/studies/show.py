@@ -13,7 +13,7 @@ from arch import registry
 from launchers.closing import counted
 from launchers.jobs.command import StageCommand, typed
 from launchers.status.runs import hours
-from launchers.studies.axes import VIDEOS, axis_of
+from launchers.studies.axes import axis_of
 from launchers.studies.networks import equal_of
 from launchers.studies.request import UNCHOSEN, StudyRequest, taken
 from pvvae import formats
@@ -28,6 +28,7 @@ from pvvae.study.outcomes import arm_name
 from pvvae.study.runs.gathering import is_done
 from pvvae.study.runs.network_facts import facts_of, row_facts, vae_run
 from pvvae.study.runs.staleness import why_another
+from pvvae.study.spec.entries import VIDEOS
 from pvvae.study.spec.expansion import Task, Trial
 from pvvae.study.spec.law_study import network_key
 from pvvae.study.spec.variations import RATE

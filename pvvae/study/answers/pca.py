@@ -6,7 +6,7 @@ from statistics import fmean
 
 from pvvae.study.cells import Condition, listed
 from pvvae.study.outcomes import Outcome
-from pvvae.study.spec.entries import Measure, MeasureEntry
+from pvvae.study.spec.entries import VIDEOS, Measure, MeasureEntry
 from pvvae.study.spec.study import Study
 from pvvae.study.wording import named
 
@@ -34,13 +34,13 @@ def implied_pca(study: Study) -> dict[str, MeasureEntry]:
 
 
 def pca_rows(study: Study, cells: Sequence[Condition]) -> list[Condition]:
-    """The PCA as a row for each shape of latents. Each run fits its own, so they are averaged."""
-    names, by_latent = pca_names(study), dict[str, list[Outcome]]()
+    """The PCA as a row for each shape of latents and each subset, averaged over the runs' fits."""
+    names, alike = pca_names(study), dict[tuple[str, str], list[Outcome]]()
     for outcome in (one for cell in cells for one in cell.sound):
-        by_latent.setdefault(outcome.latent, []).append(outcome)
+        alike.setdefault((outcome.latent, outcome.arm.get(VIDEOS, "")), []).append(outcome)
     rows = []
-    for latent, outcomes in by_latent.items():
-        arm, seeds = {"": "PCA"}, {}
+    for (latent, subset), outcomes in alike.items():
+        arm, seeds = {"": "PCA"} | ({VIDEOS: subset} if subset else {}), {}
         for seed in sorted({one.seed for one in outcomes}):
             own = [one.values for one in outcomes if one.seed == seed]
             found = {name: [one[pca] for one in own if pca in one] for name, pca in names.items()}

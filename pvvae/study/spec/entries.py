@@ -67,6 +67,8 @@ WHOLE = "all"
 CONFIG, FLOPS, RATE_OF = "config", "flops", "rate_of"
 """Keys that no stage has, by which a factor gives a stage another YAML, another budget, or the
 learning rate that the sweep of another cell chose (null keeps that of the config)."""
+VIDEOS = "videos"
+"""The factor whose rows train on subsets of the videos."""
 BASELINE = "baseline"
 Flops = Annotated[float, Range(1.0, 1e30)]
 Amount = Annotated[float, Range(1.0, 1e18)]

@@ -109,6 +109,20 @@ def test_the_first_table_is_a_papers_with_references_below_and_artefacts_further
     assert analysis.whole and not analysis.foreign and len(analysis.claims) == 1
 
 
+def test_each_subset_has_the_pca_that_was_fitted_to_it():
+    study = replace(STUDY, factors=labels(backbone=("cnn", MINE), videos=("8", "32")), claims=())
+    found = [
+        replace(one, arm=one.arm | {"videos": videos}, values=one.values | {"psnr_pca": psnr})
+        for one in outcomes()[:-1]
+        for videos, psnr in (("8", 21.0), ("32", 24.0))
+    ]
+    lines = texts(means_grid(analyse(replace(study, references={}), found)))
+    assert [(line[0], line[4]) for line in lines[-2:]] == [
+        ("PCA, 8", "21.00"),
+        ("PCA, 32", "24.00"),
+    ]
+
+
 def test_the_table_says_so_if_the_clips_differed_and_is_silent_if_that_is_unknown():
     def remark(clip_set):
         first, *rest = outcomes()
