@@ -18,7 +18,7 @@ def packed(videos, out):
     return [index.read(i) for i in range(len(index))], index.rejects
 
 
-@pytest.mark.parametrize("opening", [0, 2])  # for the headers, and for the frames
+@pytest.mark.parametrize("opening", [0, 1])  # for the headers, and for the frames
 def test_a_fault_that_ffmpeg_reports_as_damage_leaves_no_video_out(
     opening, dataset, tmp_path, monkeypatch
 ):
