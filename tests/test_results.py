@@ -41,10 +41,12 @@ TABLE7 = RESULTS / "table7-balls"
 """A study whose section also has measurements of speed."""
 TABLE7_DROID = RESULTS / "table7-droid"
 """A study whose positive control gets a tenth of the other rows' FLOPs."""
+SKY = [RESULTS / "prediction-sky", RESULTS / "decoder-sky"]
+"""Studies that still lack seeds, and so give no answer."""
 STUDIES = sorted(
     {path.parent for path in RESULTS.glob("*/outcomes")}
     - {RECIPE, PREDICTION, DECODERS, PLUS, PLUS_BALLS, FIGURE5, *TABLES, LAYOUT}
-    - {TABLE7, TABLE7_DROID}
+    - {TABLE7, TABLE7_DROID, *SKY}
 )
 PAGES = sorted(RESULTS.rglob("*.md"))
 SECTIONS = [
@@ -74,6 +76,12 @@ def test_a_page_is_made_from_the_committed_outcomes(folder: Path, tmp_path: Path
     assert WARNINGS.get(folder.name, "") in page
     quoted = changes(citing(folder.name))
     assert quoted and quoted <= changes(page)
+
+
+@pytest.mark.parametrize("folder", SKY[:1], ids=lambda path: path.name)
+def test_a_study_that_lacks_seeds_says_so_on_its_page(folder: Path, tmp_path: Path) -> None:
+    assert cli.main(["study", str(folder / "study.yaml"), "--report", "--out", str(tmp_path)]) == 0
+    assert f"Only {len(read_outcomes(folder))} of" in (tmp_path / "study.md").read_text()
 
 
 def test_the_table_of_lattes_recipes_has_the_stored_figures(tmp_path: Path) -> None:

@@ -3,7 +3,7 @@
 # ../prediction-sky/README.md has the design and the rules for reading it, which were fixed before the runs.
 title: "Does the saving on flying objects come from the latents or from the decoder?"
 folder: docs/results/decoder-sky
-shares: [runs/studies/prediction/footage/vit_mini]
+shares: [runs/studies/prediction/footage]
 note: >-
   Both rows have the encoders of the study of prediction, and the same Latte with the same seed. Each frozen encoder gets a fresh decoder, which
   starts from random weights, sees one latent frame at a time, and only reconstructs. The main measure is the number of steps that Latte needs to
