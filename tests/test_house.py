@@ -14,7 +14,6 @@ APART = {
 }
 """What no test file has, and why."""
 FOR_USERS = {
-    "StoredLatents": "docs/latents.md: public API",
     "_conv_forward": "torch calls it",
     "_report_progress": "DeepSpeed calls it",
     "decode_packed": "the way back from `ViT.encode_packed`",
