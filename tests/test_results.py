@@ -78,10 +78,21 @@ def test_a_page_is_made_from_the_committed_outcomes(folder: Path, tmp_path: Path
     assert quoted and quoted <= changes(page)
 
 
-@pytest.mark.parametrize("folder", SKY[:1], ids=lambda path: path.name)
+@pytest.mark.parametrize("folder", SKY, ids=lambda path: path.name)
 def test_a_study_that_lacks_seeds_says_so_on_its_page(folder: Path, tmp_path: Path) -> None:
     assert cli.main(["study", str(folder / "study.yaml"), "--report", "--out", str(tmp_path)]) == 0
     assert f"Only {len(read_outcomes(folder))} of" in (tmp_path / "study.md").read_text()
+
+
+def test_the_table_of_flying_objects_has_the_stored_figures() -> None:
+    page = (SKY[0] / "README.md").read_text()
+    for row in (BASELINE, PARTS[0], PAPER, "Recoded control"):
+        cells = [
+            ", ".join(f"{one.values[name]:.{places}f}" for one in outcomes_of(row, study))
+            for study in SKY
+            for name, places in (("tracks", 2), ("psnr", 1))
+        ]
+        assert " | ".join((row, *filter(None, cells))) in page
 
 
 def test_the_table_of_lattes_recipes_has_the_stored_figures(tmp_path: Path) -> None:
