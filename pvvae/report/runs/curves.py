@@ -76,6 +76,8 @@ def _short(value: float) -> float | None:
 
 SIZE = (3.1, 2.0)
 """The width and height of a plot in inches. Ours: four fit side by side on the page."""
+NARROWEST = 0.01
+"""The least height of a plot beside its values, so that rounding does not look like a trend."""
 MOST_POINTS = 1_000
 """The points to which a longer curve is thinned. Ours: four for each pixel of a plot."""
 FRAME = "frame (lines separate the groups)"
@@ -417,7 +419,7 @@ def draw(
                 look |= {"linewidth": 1.0, "linestyle": (0, (3, 3))}
             elif one.drawn == "real":
                 look |= {"linewidth": 1.0, "linestyle": (0, (1, 2))}
-            elif one.drawn != "line":
+            elif one.drawn != "line" or len(one.x) == 1:  # a line through one point is invisible
                 size = 4.5 if len(one.x) < 12 else 2.5
                 look |= {"marker": "o", "markersize": size, "markeredgewidth": 0}
             if one.drawn == "points":
@@ -429,6 +431,9 @@ def draw(
         if ground is None:
             axes.xaxis.set_major_locator(ticker.MaxNLocator(5, integer=whole))
         scale(axes, [value for one in series for value in one.y], log=log)
+        low, high = axes.get_ylim()
+        if high - low < (least := NARROWEST * abs(high)):
+            axes.set_ylim((low + high - least) / 2, (low + high + least) / 2)
         marks = [LEGEND[one.drawn] for one in series if one.drawn in LEGEND]
         marks += ["bar: 95% interval" for one in series if one.intervals]
         svg = captioned(svg_of(figure, name), "; ".join(dict.fromkeys(marks)))

@@ -155,3 +155,13 @@ def test_a_long_curve_is_thinned_but_keeps_its_ends_and_every_spike(tmp_path: Pa
     assert len(curve.x) <= MOST_POINTS
     assert (curve.x[0], curve.x[-1]) == (1, 5000)
     assert spikes.items() <= set(zip(curve.x, curve.y, strict=True))
+
+
+def test_a_single_value_is_a_dot_and_a_constant_has_distinct_ticks():
+    def plot(*y):
+        series = [Series(colour=0, x=range(len(y)), y=y, drawn="line")]
+        return draw(series, name="kl", xlabel="step")
+
+    assert plot(1.0).count("<use") == plot(1.0, 2.0).count("<use") + 1
+    ticks = re.findall(r">(5\.\d+)<", plot(5.39201, 5.39202))
+    assert len(ticks) == len(set(ticks)) > 2
