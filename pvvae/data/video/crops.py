@@ -42,6 +42,9 @@ def resize_frames(
 ) -> Frames:
     """Resize ``box`` of equally sized frames, or of their luminance, as Pillow resizes each.
 
+    The frames are (T, H, W, 3) or (T, H, W). The result is (T, height, width, 3), and lacks the
+    last axis if it is grey.
+
     Pillow resizes one side and then the other, and rounds in between. Each pass gives the same
     bytes for many frames at once, if they are joined along the side that it leaves alone.
     """
