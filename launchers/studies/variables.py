@@ -441,6 +441,12 @@ def preparations_of(recipe: Recipe) -> dict[str, tuple[str, ...]]:
     return {f"{PREPARATION}{n or ''}": words for n, words in enumerate(recipe.preparations)}
 
 
+def prepared_folders(study: Study) -> set[Path]:
+    """The folders into which a study prepares its data."""
+    stages = (entry for name, entry in study.stages.items() if name.startswith(PREPARATION))
+    return {Path(entry.set[OUT]) for entry in stages if OUT in entry.set}
+
+
 def _preparing(words: Sequence[str]) -> StageEntry:
     """The stage that prepares data. Moved videos keep their old path, to preserve config hashes."""
     data, prepare, source, out, *options = words

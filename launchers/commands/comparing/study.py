@@ -282,6 +282,10 @@ def _study(arguments: argparse.Namespace) -> int:
         return _study(arguments)
     if arguments.out is not None and not arguments.report:
         raise ConfigError("--out: is for --report; to run the study elsewhere, give folder=...")
+    if arguments.report and _ran_elsewhere(asked):
+        line = f"the videos had another path when the study ran, so {asked.folder}'s stored design"
+        _warn([f"{line} is reported, without any later change"], sys.stderr)
+        return _report_of_design(arguments, asked.folder.absolute())
     arguments.folder = arguments.out or asked.folder
     if arguments.out is not None:
         arguments.then = ()
@@ -331,6 +335,23 @@ def _study(arguments: argparse.Namespace) -> int:
     with exported(graph.code_variables):
         status = _run(fresh, asked, arguments)
     return _study(arguments) if asked.is_measuring and status == 0 else status
+
+
+def _ran_elsewhere(asked: StudyRequest) -> bool:
+    """Whether the folder is a copy, in whose stored design the same variables gave other clips.
+
+    Prepared clips are named after the videos' absolute path, so every outcome would seem stale.
+    """
+    from launchers.studies.variables import prepared_folders
+    from pvvae.study.design import DESIGN, stored_design
+
+    now = prepared_folders(asked.study)
+    if not now or any(map(Path.exists, now)) or not (asked.folder / DESIGN).is_file():
+        return False
+    stored = stored_design(asked.folder)[0]
+    then = prepared_folders(stored)
+    is_same = stored.variables == asked.study.variables
+    return is_same and then != now and not any(map(Path.exists, then))
 
 
 def _keep(asked: StudyRequest, arguments: argparse.Namespace) -> None:

@@ -1,5 +1,6 @@
 """The paper's studies on other videos and at other sizes."""
 
+import shutil
 from pathlib import Path
 
 import pytest
@@ -118,6 +119,25 @@ def test_a_report_looks_for_the_videos_that_were_named(ask, waves, name, capsys)
     assert "is not here" not in capsys.readouterr().out
     assert cli.main([*words, "videos=gone", "--report"]) == 0
     assert "gone is not here" in capsys.readouterr().out
+
+
+def test_a_copy_is_not_stale_where_the_videos_lie_elsewhere(waves, tmp_path, monkeypatch):
+    cluster, laptop = tmp_path / "cluster", tmp_path / "laptop"
+    shutil.copytree(waves, cluster / "videos")
+    monkeypatch.chdir(cluster)
+    file, words = CONFIGS / "studies/prediction.yaml", ["videos=videos", "size=mini"]
+    asked = read(file, words, seeds=None, only=None)
+    cell = asked.expansion.cells[0]
+    runs = {stage: str(task.folder) for stage, task in cell.runs.items()}
+    values = dict.fromkeys(asked.study.measures, 1.0)
+    write_outcome(asked.folder, Outcome(arm=cell.arm, seed=cell.seed, values=values, runs=runs))
+    assert cli.main(["study", str(file), *words, "--report"]) == 0
+    shutil.copytree(asked.folder / "outcomes", laptop / "copy/outcomes")
+    shutil.copy(asked.folder / "design.json", laptop / "copy")
+    monkeypatch.chdir(laptop)
+    assert cli.main(["study", "copy", "--report"]) == 0
+    page = (laptop / "copy/study.md").read_text()
+    assert "Only 1 of 20 runs" in page and "stale" not in page
 
 
 def test_without_variables_a_study_is_the_paper_s():
