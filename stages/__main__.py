@@ -206,9 +206,9 @@ def _verify_weights(plain: dict[str, Any]) -> None:
     from pvvae.run.inputs import inputs_of
 
     def needed() -> list[str]:
-        # A resumed VAE that trains all its weights does not read its initial ones.
-        is_plain_vae = interface_of(plain).output in ("image_vae", "video_vae")
-        skips_start = resumes and is_plain_vae and not value_at(plain, "objective.regularizers")
+        # A resumed network that trains all its weights does not read its initial ones.
+        trains_all = interface_of(plain).output in ("image_vae", "video_vae", "denoiser")
+        skips_start = resumes and trains_all and not value_at(plain, "objective.regularizers")
         inputs = (one for one in inputs_of(plain).values() if one.holds in NETWORK_INPUTS)
         return [one.name for one in inputs if not (skips_start and one.use == "start")]
 

@@ -222,10 +222,16 @@ def fresh_denoiser(config: DenoiserConfig, *, seed: int) -> Denoiser:
         return config.build()
 
 
-def build_denoiser(config: DenoiserTrainingConfig, *, classes: tuple[str, ...] = ()) -> Denoiser:
-    """Build the denoiser and load ``init``, if any. ``classes`` are the names of its labels."""
+def build_denoiser(
+    config: DenoiserTrainingConfig, *, classes: tuple[str, ...] = (), resumes: bool = False
+) -> Denoiser:
+    """Build the denoiser, and load ``init``, unless it ``resumes`` and so overwrites all weights.
+
+    ``classes`` are the names of its labels.
+    """
     denoiser = fresh_denoiser(config.denoiser, seed=config.seed)
-    if config.init is not None:
+    is_overwritten = resumes and all(one.requires_grad for one in denoiser.parameters())
+    if config.init is not None and not is_overwritten:
         with prefixed("init"):
             start_denoiser(denoiser, config.denoiser, Path(config.init), classes=classes)
     return denoiser

@@ -190,7 +190,8 @@ class DenoiserTrainer:
             self.latents.scale = replace(
                 latents_of(self.latents.scale), recoding=config.recoding
             ).scale
-        network = build_denoiser(config, classes=self.latents.scale.classes)
+        resumes = checkpoints.verify_once(folder)
+        network = build_denoiser(config, classes=self.latents.scale.classes, resumes=resumes)
         fit.initialise(network, trained=config.init is not None)
         share_clips(network, sp_size=config.sequence_parallel)
         self.denoiser = network

@@ -6,6 +6,7 @@ from collections import Counter
 import pytest
 
 from pvvae import distributed, engine
+from pvvae.denoiser.trainer import DenoiserTrainer
 from pvvae.run import checkpoints
 from pvvae.run.folder import checkpoint_folders
 from pvvae.vae.trainer import VAETrainer
@@ -25,6 +26,13 @@ def first(shards, tmp_path_factory, group):
     return runs / "predictive"
 
 
+@pytest.fixture(scope="module")
+def denoiser(shards, first):
+    run_stage("extract_latents", shards, first.parent, f"vae={first}")
+    run_stage("latte", shards, first.parent, "steps=2")
+    return first.parent / "latte"
+
+
 @pytest.fixture
 def hashed(monkeypatch):
     """How often each file of a checkpoint has been hashed."""
@@ -34,14 +42,21 @@ def hashed(monkeypatch):
     return counts
 
 
-@pytest.mark.parametrize(("stage", "again"), [("predictive", 0), ("decoder_finetune", 1)])
+@pytest.mark.parametrize(
+    ("stage", "again"), [("predictive", 0), ("decoder_finetune", 1), ("latte", 0)]
+)
 def test_init_is_hashed_once_and_on_resuming_only_for_a_frozen_encoder(
-    stage, again, first, shards, hashed, tmp_path, monkeypatch
+    stage, again, first, shards, hashed, tmp_path, monkeypatch, request
 ):
+    trainer, short = VAETrainer, SHORT
+    if stage == "latte":
+        trainer, short = DenoiserTrainer, ["steps=4", f"latents={first.parent}/extract_latents"]
+        first = request.getfixturevalue("denoiser")
+
     def times_hashed(name):
         hashed.clear()
         checkpoints._verified.clear()
-        words = [*overrides(stage, shards, tmp_path / name, backbone="vit"), *SHORT]
+        words = [*overrides(stage, shards, tmp_path / name, backbone="vit"), *short]
         config = str(CONFIGS / f"tiny/vit/{stage}.yaml")
         assert stage_program.main([config, *words, f"init={first}"]) == 0
         return max((n for path, n in hashed.items() if first in path.parents), default=0)
@@ -50,7 +65,7 @@ def test_init_is_hashed_once_and_on_resuming_only_for_a_frozen_encoder(
     monkeypatch.setattr(stage_program, "keep_freed_memory", lambda: None)
     assert times_hashed("whole") == 1
     with monkeypatch.context() as patch:
-        patch.setattr(VAETrainer, "step", dying(VAETrainer.step, calls=3))
+        patch.setattr(trainer, "step", dying(trainer.step, calls=3))
         with pytest.raises(Killed):
             times_hashed("cut")
     assert times_hashed("cut") == again
