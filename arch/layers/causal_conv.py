@@ -131,6 +131,75 @@ class _Product(torch.autograd.Function):
         return of_x, of_weight, None, None
 
 
+# --- Two frames from four products (Winograd's minimal filtering in time)
+
+FEWEST_CHANNELS_ON_CPU, FEWEST_CHANNELS = 32, 384
+"""The width from which the saved products outweigh the added memory traffic. Ours: measured on an
+EPYC, and estimated for an H800 with TF32."""
+PAIRED_VALUES = 2**20
+"""About how many values of input frames are transformed at a time. Ours: more are no faster."""
+
+
+def pairing_pays(x: Tensor, weight: Tensor, *, positions: int) -> bool:
+    """Whether to use :func:`paired_conv3d` for an output of ``positions``, batch included.
+
+    It is for inference in float32, since half precision would round its sums too coarsely. Plans
+    count the plain convolution.
+    """
+    return (
+        not torch.is_grad_enabled()
+        and eager()
+        and x.dtype == weight.dtype == torch.float32
+        and not x.is_meta
+        and not torch.is_autocast_enabled(x.device.type)
+        and min(weight.shape[:2]) >= (FEWEST_CHANNELS_ON_CPU if x.is_cpu else FEWEST_CHANNELS)
+        and positions >= max(len(weight), 512)  # with fewer, summing the taps costs more
+    )
+
+
+def paired_conv3d(
+    x: Tensor, weight: Tensor, bias: Tensor | None, *, before: Tensor | None, stride: Sequence[int]
+) -> Tensor:
+    """A causal convolution that takes four 2D convolutions for two frames, instead of six.
+
+    This is F(2, 3) of Lavin and Gray (arXiv 1509.09308) along time. No frame enters the sums of an
+    earlier one, so the result is exactly causal. It is channels-last, and has no gradient.
+
+    Args:
+        x: (B, C, 1 + 2n, H, W), or 2n frames that follow ``before``.
+        weight: (C', C, 3, 3, 3).
+        bias: (C',).
+        before: the two frames in front of ``x``; None repeats the first frame.
+        stride: along height and width.
+    """
+    oldest, middle, newest = weight.permute(2, 0, 3, 4, 1).contiguous().movedim(-1, 2)
+    outer = oldest + newest
+    total, alternating = outer + middle, outer.sub_(middle)
+
+    def convolved(frames: Tensor, kernel: Tensor, bias: Tensor | None = None) -> Tensor:
+        images = F.conv2d(frames.flatten(0, 1).movedim(-1, 1), kernel, bias, stride, padding=1)
+        return torch.unflatten(images.movedim(1, -1), 0, frames.shape[:2])
+
+    clip = x.movedim(1, -1)  # (B, T, H, W, C)
+    sides = (-(-side // step) for side, step in zip(x.shape[3:], stride, strict=True))
+    out = x.new_empty(*clip.shape[:2], *sides, len(weight))
+    if before is None:
+        out[:, :1] = convolved(clip[:, :1], total, bias)
+    past = clip[:, :1] if before is None else before.movedim(1, -1)
+    count = 2 * max(PAIRED_VALUES // clip[:, 0].numel(), 1)
+    for start in range(int(before is None), clip.shape[1], count):
+        end = start + count
+        part = clip[:, start - 2 : end] if start > 1 else torch.cat([past, clip[:, :end]], dim=1)
+        first, second, third, fourth = part[:, :-2:2], part[:, 1:-1:2], part[:, 2::2], part[:, 3::2]
+        common = convolved(torch.lerp(second, third, 0.5), total, bias)
+        change = convolved(third - second, alternating)
+        earlier = convolved(first - third, oldest).add_(common)
+        torch.add(earlier, change, alpha=0.5, out=out[:, start:end:2])
+        later = convolved(fourth - second, newest).add_(common)
+        torch.add(later, change, alpha=-0.5, out=out[:, start + 1 : end : 2])
+    return out.movedim(-1, 1)
+
+
 # --- Causal convolutions
 
 FEW_PIXELS = 128
@@ -209,6 +278,8 @@ class CausalConv3d(Stream, nn.Conv3d):
 
         With the frames ``before`` a chunk, T // stride of them in time.
         """
+        if self._pairs(x, new=x.shape[2] - int(before is None)):
+            return paired_conv3d(x, self.weight, self.bias, before=before, stride=self.stride[1:])
         if before is not None:
             return self._convolve(torch.cat([before, x], dim=2))
         if x.shape[2] > 1:
@@ -229,6 +300,14 @@ class CausalConv3d(Stream, nn.Conv3d):
         if self._unfolds(x, frames=1 + (x.shape[2] - self.kernel_size[0]) // self.stride[0]):
             return unfolded_conv3d(x, self.weight, self.bias, stride=self.stride)
         return super().forward(x)
+
+    def _pairs(self, x: Tensor, *, new: int) -> bool:
+        """Whether to convolve in pairs the ``new`` frames of ``x``, all but a clip's first."""
+        return (
+            (self.kernel_size[0], self.stride[0]) == (3, 1)
+            and pairing_pays(x, self.weight, positions=new * self._pixels(x))
+            and new % 2 == 0
+        )
 
     def _unfolds(self, x: Tensor, *, frames: int) -> bool:
         return unfolding_pays(x, self.weight, positions=frames * self._pixels(x))

@@ -87,7 +87,8 @@ def levers(clip: tuple[int, int, int]) -> dict[str, Callable[[], Lever]]:
     """A function that builds each lever, by name, for clips of shape (T, H, W)."""
     return {
         "folded/upsampled": lambda: _folded(clip),
-        "2D/3D convolution of an image": lambda: _image(clip),
+        "2D/3D convolution of an image": lambda: _against_3d((1, *clip[1:])),
+        "frames in pairs/3D convolution": lambda: _against_3d(clip),
         "channels last/channels first": lambda: _layout(clip),
         "frames put before by cat/by pad": lambda: _padding(clip),
         "groups one by one/at once": lambda: _grouped(clip),
@@ -116,14 +117,14 @@ def _folded(clip: tuple[int, int, int]) -> Lever:
     return Lever(lambda: conv(x), upsampled)
 
 
-def _image(clip: tuple[int, int, int]) -> Lever:
+def _against_3d(clip: tuple[int, int, int]) -> Lever:
     from torch.nn import functional as F
 
     from arch.latents import repeat_first
     from arch.layers.causal_conv import CausalConv3d
 
     conv = CausalConv3d(64, 64)
-    x = _noise(64, 1, *clip[1:])
+    x = _noise(64, *clip)
 
     def in_three() -> Tensor:
         return F.conv3d(repeat_first(x, 2), conv.weight, conv.bias, padding=(0, 1, 1))

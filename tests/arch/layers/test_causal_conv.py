@@ -4,8 +4,10 @@ import pytest
 import torch
 import torch.nn.functional as F
 from torch import nn
+from torch.utils.flop_counter import FlopCounterMode
 
 from arch.latents import repeat_first
+from arch.layers import causal_conv
 from arch.layers.causal_conv import CausalConv3d, CausalUpsampleConv3d
 from arch.layers.streaming import Stream
 
@@ -89,3 +91,41 @@ def test_from_an_image_only_the_tap_of_the_present_frame_learns(conv: nn.Conv3d)
 def test_padding_in_time_keeps_channels_last() -> None:
     x = clip(4).contiguous(memory_format=torch.channels_last_3d)
     assert repeat_first(x, 2).is_contiguous(memory_format=torch.channels_last_3d)
+
+
+def wide(stride=(1, 1, 1), size=(18, 30)):
+    """A layer and a clip that are large enough to be convolved in pairs of frames."""
+    torch.manual_seed(0)
+    conv = CausalConv3d(32, 40, stride=stride)
+    nn.init.normal_(conv.weight, std=0.03)
+    nn.init.normal_(conv.bias)
+    return conv, torch.randn(2, 32, 9, *size)
+
+
+@pytest.mark.parametrize("values", [1, 3 * 2 * 32 * 19 * 31, 2**20])
+@pytest.mark.parametrize("plan", [*CHUNKS, (2, 4, 3)])
+@pytest.mark.parametrize("stride", STRIDES[:2])
+def test_pairs_of_frames_give_the_plain_convolution(stride, plan, values, monkeypatch):
+    monkeypatch.setattr(causal_conv, "PAIRED_VALUES", values)
+    conv, x = wide(stride, size=(19, 31))
+    with torch.no_grad():
+        plain = F.conv3d(repeat_first(x, 2), conv.weight, conv.bias, stride, conv.padding)
+        torch.testing.assert_close(in_chunks(conv, x, plan), plain, rtol=0, atol=2e-5)
+
+
+@pytest.mark.parametrize("frame", range(1, 9))
+@torch.no_grad()
+def test_not_even_the_rounding_of_a_pair_depends_on_a_later_frame(frame):
+    conv, x = wide()
+    damaged = x.clone()
+    damaged[:, :, frame:] = torch.nan
+    assert torch.equal(conv(damaged)[:, :, :frame], conv(x)[:, :, :frame])
+
+
+def test_inference_takes_17_of_the_27_products_of_training():
+    conv, x = wide()
+    with FlopCounterMode(display=False) as training:
+        conv(x)
+    with torch.no_grad(), FlopCounterMode(display=False) as inference:
+        conv(x)
+    assert 27 * inference.get_total_flops() == 17 * training.get_total_flops()
