@@ -98,6 +98,39 @@ for step in range(config.steps):
     objective.backward_loss(made, objective.slot_gradients(made, None))[0].backward()
     vae.zero_grad()
 """,
+    "latte_passes": """
+import sys, pathlib, torch
+from pvvae.accelerator import keep_freed_memory
+from pvvae.denoiser.config import build_denoiser, open_latents
+from pvvae.denoiser.loss import Noised, denoising_loss
+from stages import program
+keep_freed_memory()
+config = program.load(pathlib.Path(sys.argv[1]), sys.argv[2:])[1]
+network, shape = build_denoiser(config), open_latents(config, run=pathlib.Path("out")).scale.shape
+x, label = torch.randn(config.batch, *shape), torch.zeros(config.batch, dtype=int)
+batch = Noised(x, x.flip(0), torch.rand(len(x)), label if config.denoiser.num_classes else None)
+for step in range(config.steps):
+    denoising_loss(network, batch).backward()
+    network.zero_grad()
+""",
+    "encoder": """
+import sys, torch
+from pvvae.autoencoder import Autoencoder
+network = Autoencoder.from_pretrained(sys.argv[1]).backbone
+with torch.inference_mode():
+    for clips in torch.rand(int(sys.argv[2]), 3, 17, 32, 32).split(32):
+        network.encode(clips)
+""",
+    "watch": """
+import re, subprocess, sys, urllib.request
+words = [sys.executable, "-m", "launchers", "watch", sys.argv[1], "--port", "0"]
+with subprocess.Popen(words, stdout=subprocess.PIPE, text=True) as server:
+    address = next(filter(None, (re.search(r"http://\\S+", line) for line in server.stdout)))[0]
+    try:
+        urllib.request.build_opener(urllib.request.ProxyHandler({})).open(address).read()
+    finally:
+        server.terminate()
+""",
 }
 """Each is the first word of a command below."""
 
@@ -144,7 +177,7 @@ def networks(out: Path) -> None:
         (out / f"{i}.yaml").write_text(f"backbone: {{name: vit, {blocks}, rope_base: {10 + i}}}")
 
 
-MINI = "pvvae pipeline CONFIGS/vit/pipeline.yaml videos=few size=mini until=extract_latents"
+MINI = "pvvae pipeline CONFIGS/vit/pipeline.yaml videos=few size=mini steps=2 held_out.clips=2"
 INPUTS: dict[str, str | Callable[[Path, argparse.Namespace], object]] = {
     "log_short": lambda out, _: run_with_log(out, 1_000),
     "log_long": lambda out, _: run_with_log(out, 100_000),
@@ -159,7 +192,8 @@ INPUTS: dict[str, str | Callable[[Path, argparse.Namespace], object]] = {
     "rebuilt": "pvvae reconstruct film rebuilt --run box:vit_plus",
     "shards": "pvvae data prepare films shards --short-side 64",
     "scenes": "pvvae data scenes --out scenes --clips 24 --size 64x64 --frames 17",
-    "runs": f"{MINI} folder=runs/mini steps=2 held_out.clips=2",
+    "other_scenes": "pvvae data scenes --out other_scenes --clips 24 --size 64x64 --seed 1",
+    "runs": f"{MINI} folder=runs/mini",
 }
 """By the name of its folder, a command or a function that makes it."""
 
@@ -180,6 +214,9 @@ class Job:
     """Whether a second call is timed too, which finds what the first has cached."""
 
 
+DEEPSPEED = "deepspeed --num_accelerators 1 --module stages"
+
+
 def with_networks(count: int) -> str:
     """The dry run of a comparison of this many networks."""
     files = ",".join(f"nets/{i}.yaml" for i in range(count))
@@ -187,16 +224,20 @@ def with_networks(count: int) -> str:
     return f"{study} networks=[{files}]"
 
 
-def training(title: str, words: str, *, steps: int) -> Job:
-    """Steps of the miniature VAE under ``deepspeed``, beside only their two passes."""
-    config = f"runs/mini/predictive/config.yaml run=out data.held_out=null {words} steps="
-    train, passes = f"deepspeed --num_accelerators 1 --module stages {config}", f"passes {config}"
+def training(title: str, words: str, *, steps: int, stage: str = "predictive") -> Job:
+    """Steps of a miniature stage under ``deepspeed``, beside only their two passes."""
+    unscored = "early.num=0 validation_clips=1" if stage == "latte" else "data.held_out=null"
+    config = f"runs/mini/{stage}/config.yaml run=out {unscored} {words} steps="
+    train = f"{DEEPSPEED} {config}"
+    passes = f"{'latte_passes' if stage == 'latte' else 'passes'} {config}"
     less = f"{train}2", f"{passes}2"
     return Job(title, f"{train}{steps + 2}", "the passes", f"{passes}{steps + 2}", less)
 
 
 DRY_RUN = "pvvae pipeline CONFIGS/vit/pipeline.yaml size=small --dry-run videos="
 SCENES = "--clips scenes --size 64x64 --out out"
+FITTED = f"box:lapped_cnn_latte {SCENES} --train other_scenes --seeds 1 --steps 20"
+ENCODING = f"{DEEPSPEED} runs/mini/latents/config.yaml run=out num=64 crops="
 LIGHT = ("importing av", "av")
 NETWORK = ("the network", "network box:vit_plus film/0.mp4")
 JOBS = {
@@ -241,12 +282,38 @@ JOBS = {
     ),
     "list": Job("`data list`", "pvvae data list shards/train", *LIGHT),
     "subset": Job("`data subset`", "pvvae data subset shards/train --count 8 --out out", *LIGHT),
+    "join": Job("`data join`", "pvvae data join shards/train shards/held_out --out out", *LIGHT),
+    "scenes": Job(
+        "`data scenes`, 200 clips", "pvvae data scenes --out out --clips 200 --size 64x64"
+    ),
+    "balls": Job("`data shapes`, 4,096 balls", "pvvae data shapes --out out --clips 4096 --balls"),
+    "samples": Job("`data sample-videos`", "pvvae data sample-videos out"),
     "inspect": Job("`data inspect`", "pvvae data inspect shards --out out"),
     "muon": training("120 steps at `size=mini`, with Muon", "", steps=120),
     "adamw": training(
         "12 steps at five times its width, with AdamW",
         "init=null backbone.width=480 backbone.heads=15 optimizer.name=adamw optimizer.lr=1e-4",
         steps=12,
+    ),
+    "latte": training("60 steps of Latte at `size=mini`", "", steps=60, stage="latte"),
+    "extract": Job(
+        "Encoding 2,048 moving crops at `size=mini`",
+        f"{ENCODING}34",
+        *("the encoder", "encoder runs/mini/predictive 2176"),
+        (f"{ENCODING}2", "encoder runs/mini/predictive 128"),
+    ),
+    "stages": Job("`pipeline`, eight stages with 2 steps", f"{MINI} folder=out"),
+    "evaluate": Job(
+        "`evaluate reconstruction`, 16 clips",
+        "pvvae evaluate reconstruction runs/mini clips=film num=16 height=64 width=64 folder=out",
+    ),
+    "study": Job(
+        "`study --report`, 15 outcomes",
+        "pvvae study CONFIGS/../docs/results/table7-droid --report --out out",
+    ),
+    "watch": Job(
+        "`watch`, first page of 100,000 log lines",
+        *("watch log_long", "1,000 lines", "watch log_short"),
     ),
     "reconstruct_small": Job(
         "`reconstruct`, one small clip", "pvvae reconstruct few/0.mp4 out/a.mp4 --run box:vit_plus"
@@ -281,6 +348,12 @@ JOBS = {
         "scikit_image film rebuilt",
     ),
     "analyze": Job("`analyze latents`", f"pvvae analyze latents box:lapped_cnn {SCENES}"),
+    "futures": Job("`analyze prediction`", f"pvvae analyze prediction box:lapped_cnn {SCENES}"),
+    "paths": Job("`analyze paths`", "pvvae analyze paths box:lapped_cnn_latte --num 4"),
+    "flow": Job("`probe flow`, 20 steps", f"pvvae probe flow {FITTED}"),
+    "tracking": Job("`probe tracking`, 20 steps", f"pvvae probe tracking {FITTED}"),
+    "next_frame": Job("`probe next-frame`, 20 steps", f"pvvae probe next-frame {FITTED}"),
+    "weights": Job("`weights`", "pvvae weights", *LIGHT),
     "probe": Job("`probe tracers`", f"pvvae probe tracers box:lapped_cnn {SCENES}"),
     "plan": Job(
         "`plan` of the paper's CNN", "pvvae plan CONFIGS/cnn/predictive.yaml", is_repeated=True
