@@ -23,6 +23,7 @@ from pvvae.data.video.video import Frames, read_video
 from pvvae.diffusers import PVPipeline
 from pvvae.evaluate.futures import BLURS, predicted, repeated
 from pvvae.files import write_json
+from pvvae.lab.demo.pictures import write_rows
 from pvvae.pretrained.runs import load_vae
 from tools.ball_figures import untrained
 
@@ -31,6 +32,7 @@ type Figure = dict[str, float | list[float]]
 
 FRAMES, SEEN, SIDE = 17, 5, 32
 DRAWS = 1000
+SHOWN = 6
 
 
 @dataclass(frozen=True)
@@ -217,6 +219,20 @@ def sample_controls(footage: Footage, training: Frames) -> dict[str, Frames]:
     }
 
 
+def draw(out: Path, clips: Frames, prediction: Frames, samples: Frames) -> None:
+    """Write six evenly spaced clips above their predictions, and the first six samples."""
+    shown = np.arange(SHOWN) * len(clips) // SHOWN
+    predicts = f"The VAE sees {SEEN} frames, then predicts (amber bar)"
+    rows = {
+        "Unseen clips": clips[shown],
+        predicts: prediction[shown],
+        "Baseline: the last seen frame, repeated": frozen(clips[shown]),
+        "Latte's samples from noise": samples[:SHOWN],
+    }
+    doubled = {name: list(row.repeat(2, 2).repeat(2, 3)) for name, row in rows.items()}
+    write_rows(out, doubled, given={predicts: SEEN})
+
+
 @torch.no_grad()
 def main() -> None:
     """Write the figures."""
@@ -227,7 +243,10 @@ def main() -> None:
     parser.add_argument("--split", default="validation", help="the split that is scored")
     parser.add_argument("--vae", nargs="*", default=[], help="runs that predict")
     parser.add_argument("--samples", nargs="*", default=[], help="denoisers' runs, or .npy files")
+    parser.add_argument("--picture", type=Path, help="a WebP of the last VAE and the last samples")
     words = parser.parse_args()
+    if words.picture and not (words.vae and words.samples):
+        parser.error("--picture needs --vae and --samples")
     footage = Footage.read(words.table, words.files, split=words.split)
     num = len(footage.clips)
     made = {k: v for run in words.vae for k, v in predictions(run, footage.clips).items()}
@@ -246,6 +265,8 @@ def main() -> None:
         },
     }
     write_json(words.out, figures)
+    if words.picture:
+        draw(words.picture, footage.clips, made[words.vae[-1]], samples[words.samples[-1]])
 
 
 if __name__ == "__main__":
