@@ -74,6 +74,7 @@ def vaes():
     return found
 
 
+@pytest.mark.timeout(900)  # it takes half the usual limit on an idle machine
 @pytest.mark.usefixtures("group")
 def test_the_page_works_with_an_edit_between_two_seeds(monkeypatch, tmp_path, told):
     def attempt(task, asked, *, processes, environment):
