@@ -4,6 +4,8 @@ import contextlib
 import json
 import re
 import shutil
+from functools import reduce
+from operator import getitem
 from pathlib import Path
 
 import numpy as np
@@ -41,12 +43,14 @@ TABLE7 = RESULTS / "table7-balls"
 """A study whose section also has measurements of speed."""
 TABLE7_DROID = RESULTS / "table7-droid"
 """A study whose positive control gets a tenth of the other rows' FLOPs."""
-SKY = [RESULTS / "prediction-sky", RESULTS / "decoder-sky"]
-"""Studies that still lack seeds, and so give no answer."""
+SKY = RESULTS / "prediction-sky"
+"""A study whose page also has the figures of independent checks."""
+SKY_DECODERS = RESULTS / "decoder-sky"
+"""A study that still lacks seeds, and so gives no answer."""
 STUDIES = sorted(
     {path.parent for path in RESULTS.glob("*/outcomes")}
     - {RECIPE, PREDICTION, DECODERS, PLUS, PLUS_BALLS, FIGURE5, *TABLES, LAYOUT}
-    - {TABLE7, TABLE7_DROID, *SKY}
+    - {TABLE7, TABLE7_DROID, SKY, SKY_DECODERS}
 )
 PAGES = sorted(RESULTS.rglob("*.md"))
 SECTIONS = [
@@ -78,21 +82,59 @@ def test_a_page_is_made_from_the_committed_outcomes(folder: Path, tmp_path: Path
     assert quoted and quoted <= changes(page)
 
 
-@pytest.mark.parametrize("folder", SKY, ids=lambda path: path.name)
-def test_a_study_that_lacks_seeds_says_so_on_its_page(folder: Path, tmp_path: Path) -> None:
+@pytest.mark.parametrize(
+    ("folder", "says"), [(SKY, "needs 42% fewer steps"), (SKY_DECODERS, "Only 4 of 10 runs")]
+)
+def test_a_study_of_flying_objects_gives_its_page_without_the_videos(folder, says, tmp_path):
     assert cli.main(["study", str(folder / "study.yaml"), "--report", "--out", str(tmp_path)]) == 0
-    assert f"Only {len(read_outcomes(folder))} of" in (tmp_path / "study.md").read_text()
+    assert says in (tmp_path / "study.md").read_text()
 
 
-def test_the_table_of_flying_objects_has_the_stored_figures() -> None:
-    page = (SKY[0] / "README.md").read_text()
-    for row in (BASELINE, PARTS[0], PAPER, "Recoded control"):
+def checks_of_sky(kind, *keys):
+    """A figure of the independent checks, for each seed."""
+    files = [SKY / f"checks/{kind}_seed{seed}.json" for seed in range(1, 6)]
+    found = (reduce(getitem, keys, json.loads(file.read_text())) for file in files)
+    return np.array([one["value"] for one in found])
+
+
+def test_the_verdict_on_flying_objects_follows_from_the_stored_curves():
+    text = (SKY / "README.md").read_text()
+    controls = [(row, BASELINE) for row in (PARTS[0], PAPER, "Recoded control")]
+    for row, against in [*controls, (PAPER, PARTS[0])]:
+        steps = log_ratios_of_steps(row, against, "tracks", 1, SKY)
+        final = np.log(by_seed(row, "tracks", SKY) / by_seed(against, "tracks", SKY))
+        cells = [in_percent(100 * np.expm1(with_interval(one))) for one in (steps, final)]
+        assert f"| {' | '.join((row, against, *cells))} |" in text
+    for row in (BASELINE, PARTS[0], PAPER):
+        tracks, floor, psnr = (by_seed(row, one, SKY).mean() for one in ("tracks", "floor", "psnr"))
+        energy = checks_of_sky("paths", "path_distance", row).mean()
+        assert f"| {row} | {tracks:.2f} | {floor:.2f} | {energy:.2f} | {psnr:.1f} |" in text
+
+
+def test_the_predictions_and_probes_of_flying_objects_have_the_stored_figures():
+    text = (SKY / "README.md").read_text()
+    saved = checks_of_sky("paths", "predictions", PAPER, "saved_of_constant_velocity")
+    gain = checks_of_sky("paths", "predictions", PAPER, "psnr_over_best_blurring")
+    assert in_percent(100 * with_interval(saved)) in text
+    assert "{:.1f} dB [{:.1f}, {:.1f}]".format(*with_interval(gain)) in text
+    for row in (BASELINE, PARTS[0], PAPER):
+        errors = [
+            checks_of_sky("probes", "errors", features, what)
+            for features in (row, f"{row}, untrained")
+            for what in ("position", "displacement")
+        ]
+        assert f"| {row} | {' | '.join(f'{one.mean():.2f}' for one in errors)} |" in text
+    saved = checks_of_sky("probes", "errors", PAPER, "displacement_saved")
+    assert in_percent(100 * with_interval(-saved)) in text
+
+
+def test_the_fresh_decoders_of_flying_objects_have_the_stored_figures():
+    for row in (BASELINE, PAPER):
         cells = [
-            ", ".join(f"{one.values[name]:.{places}f}" for one in outcomes_of(row, study))
-            for study in SKY
+            ", ".join(f"{one:.{places}f}" for one in by_seed(row, name, SKY_DECODERS))
             for name, places in (("tracks", 2), ("psnr", 1))
         ]
-        assert " | ".join((row, *filter(None, cells))) in page
+        assert f"| {' | '.join((row, *cells))} |" in (SKY / "README.md").read_text()
 
 
 def test_the_table_of_lattes_recipes_has_the_stored_figures(tmp_path: Path) -> None:
