@@ -227,6 +227,8 @@ class StudyRequest:
         folders = {stage: str(tasks[address].folder) for stage, address in task.needs.items()}
         now = without_assumed(self._resolver().resolve(task.stage, task.sets))
         then = referred(task.plain, folders)
+        if self.study.plugins:  # the command states them, so the YAML cannot change them
+            del then["plugins"]
         lines = codec.differences(then, {key: now[key] for key in now if key in then})
         if lines:
             raise ConfigError(

@@ -56,6 +56,20 @@ def test_three_lines_add_a_row_and_leave_the_other_runs_as_they_are(tmp_path, mo
     assert first == ["Reconstruction, seed 0", "Reconstruction, seed 1", "PV-VAE, seed 0"]
 
 
+@pytest.mark.parametrize("name", ["prediction.yaml", "table4.yaml"])
+def test_a_stage_that_only_reads_runs_starts_in_a_study_with_plugins(name, tmp_path, monkeypatch):
+    registry.discover()
+    monkeypatch.setattr(registry, "_members", {k: dict(v) for k, v in registry._members.items()})
+    monkeypatch.chdir(tmp_path)
+    Path("data/mine/train").mkdir(parents=True)
+    Path("mine.py").write_text(PLUGIN)
+    Path("mine.yaml").write_text(f"extends: {study_file(name)}\nplugins: [mine.py]\n")
+    asked = read(tmp_path / "mine.yaml", [], seeds=[0], only=None)
+    task = asked.expansion.cells[0].runs["latents"]
+    asked.check_unchanged(task)
+    assert asked.command(task).sets["plugins"] == []
+
+
 @pytest.mark.usefixtures("group")
 def test_a_study_of_an_earlier_release_keeps_its_runs_until_its_plugin_is_edited(
     ask, plain, path, tmp_path, monkeypatch, capsys
