@@ -47,10 +47,12 @@ SKY = RESULTS / "prediction-sky"
 """A study whose page also has the figures of independent checks."""
 SKY_DECODERS = RESULTS / "decoder-sky"
 """A study that still lacks seeds, and so gives no answer."""
+RECIPES_SKY, RECIPES_BALLS = RESULTS / "recipes-sky", RESULTS / "recipes-balls"
+"""Two pilots of one seed, which share a page and ran only some of their rows."""
 STUDIES = sorted(
     {path.parent for path in RESULTS.glob("*/outcomes")}
     - {RECIPE, PREDICTION, DECODERS, PLUS, PLUS_BALLS, FIGURE5, *TABLES, LAYOUT}
-    - {TABLE7, TABLE7_DROID, SKY, SKY_DECODERS}
+    - {TABLE7, TABLE7_DROID, SKY, SKY_DECODERS, RECIPES_SKY, RECIPES_BALLS}
 )
 PAGES = sorted(RESULTS.rglob("*.md"))
 SECTIONS = [
@@ -135,6 +137,30 @@ def test_the_fresh_decoders_of_flying_objects_have_the_stored_figures():
             for name, places in (("tracks", 2), ("psnr", 1))
         ]
         assert f"| {' | '.join((row, *cells))} |" in (SKY / "README.md").read_text()
+
+
+def pilot_rows(folder, measure, shift):
+    """The lines of a pilot's table, whose target is the final value of the paper's row."""
+    outcomes = {(one.arm["latents"], one.arm["time_shift"]): one for one in read_outcomes(folder)}
+    target = outcomes[PAPER, shift].values[measure]
+    for arm, one in outcomes.items():
+        curve, values = one.curves[measure], one.values
+        reached = min(error for _, error in curve) <= target
+        steps = f"{round(first_crossing(curve, target), -1):,.0f}" if reached else "never"
+        names = (measure, "floor") if measure == "tracks" else (measure, "good", "speed")
+        cells = (*arm, steps, *(f"{values[name]:.2f}" for name in names), f"{values['psnr']:.1f}")
+        yield f"| {' | '.join(cells)} |"
+
+
+@pytest.mark.parametrize(
+    ("folder", "measure", "shift"), [(RECIPES_SKY, "tracks", "10"), (RECIPES_BALLS, "path", "40")]
+)
+def test_the_pilots_of_recipes_have_the_stored_figures(folder, measure, shift, tmp_path):
+    lines = set(pilot_rows(folder, measure, shift))
+    assert len(lines) > 5 and lines <= set((RECIPES_SKY / "README.md").read_text().splitlines())
+    assert {tuple(one.scored) for one in read_outcomes(folder)} == {("validation",)}
+    assert cli.main(["study", str(folder / "study.yaml"), "--report", "--out", str(tmp_path)]) == 0
+    assert "With padded cells" in (tmp_path / "study.md").read_text()
 
 
 def test_the_table_of_lattes_recipes_has_the_stored_figures(tmp_path: Path) -> None:
