@@ -112,6 +112,8 @@ def apply_recipe(
         raise ConfigError(
             f"size: {variables.typed['size']} is a test for pipelines; rehearse with size=mini"
         )
+    if variables.recipe == "learnable" and not trains_vae:
+        raise ConfigError("recipe: learnable changes how a VAE trains; give init= in place of vae=")
     name, network = recipe_name(stages, variables), variables.typed.get("backbone")
     stages = [
         replace(stage, latent=variables.latent or stage.latent, network=stage.network or network)
@@ -143,7 +145,7 @@ def apply_recipe(
         Rule("derived", "the VAE's channels", channels),
         Rule("derived", "it scores the samples that generate makes", samples, on_conflict="refuse"),
     ]
-    if variables.is_fast and size.fast_gpus:
+    if variables.recipe == "fast" and size.fast_gpus:
         merged = partial(with_larger_micro_batches, gpus=size.fast_gpus)
         derived.append(Rule("derived", "recipe=fast", merged, on_conflict="skip"))
         recipe.slurm = size.slurm | {MOST_GPUS: dict(size.fast_gpus)}

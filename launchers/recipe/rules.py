@@ -144,8 +144,10 @@ def variable_rules(design: Stage, variables: Variables, names: set[str]) -> Iter
         yield rule("videos", balls.with_whole_frames)
     if variables.has_text:
         yield rule("text", partial(_with_text, size=size))
-    if variables.is_fast:
+    if variables.recipe == "fast":
         yield rule("recipe", with_cheaper_pixels)
+    if variables.recipe == "learnable":
+        yield rule("recipe", _with_learnable_latents, "objective.")
     if name := variables.typed.get("optimizer"):
         yield rule(
             "optimizer",
@@ -158,6 +160,15 @@ def _with_discriminator_of_model(stage: Stage) -> Stage:
     """Give a stage that has a discriminator that of its model, whose weights it will load."""
     stored = stage.plain.get("discriminator") and stage.model and stage.model.discriminator
     return stage.with_sets({"discriminator": stored}) if stored else stage
+
+
+def _with_learnable_latents(stage: Stage) -> Stage:
+    """Our recipe, which docs/results/recipe-sky tests. A trained model keeps its network."""
+    if stage.kind == "predictive":
+        stage = stage.with_sets({"objective.max_padded_ratio": 0.75})
+    if found_at(stage.plain, "backbone.name") in ("vit", "vit_plus") and not stage.model:
+        stage = stage.with_sets({"backbone.attention": "block_causal", "backbone.head": "cells"})
+    return stage
 
 
 def _with_text(stage: Stage, size: Size) -> Stage:

@@ -33,7 +33,7 @@ class Variables:
     resolution: Resolution | None
     on_balls: bool
     has_text: bool
-    is_fast: bool
+    recipe: str
     label: str
     """The size, followed by ``_t4s8c16``, ``_fast``, ``_muon``, ``_144x256`` and ``_balls`` if they
     apply."""
@@ -78,8 +78,8 @@ def read_variables(typed: Mapping[str, str], keys: Mapping[str, Any] | None = No
         if not value:
             raise ConfigError(f"{name}: needs a value; leave it out for the default")
     size, recipe = typed.get("size", "full"), typed.get("recipe", "paper")
-    if recipe not in ("paper", "fast"):
-        raise ConfigError(f"recipe: must be paper or fast, got {quoted(recipe)}")
+    if recipe not in ("paper", "fast", "learnable"):
+        raise ConfigError(f"recipe: must be paper, fast or learnable, got {quoted(recipe)}")
     if (text := typed.get("text", "false")).lower() not in ("true", "false"):
         raise ConfigError(
             f"text: must be true or false, got {quoted(text)}; name an encoder as text.model=..."
@@ -102,6 +102,6 @@ def read_variables(typed: Mapping[str, str], keys: Mapping[str, Any] | None = No
         resolution=resolution,
         on_balls=on_balls,
         has_text=text.lower() == "true",
-        is_fast=recipe == "fast",
+        recipe=recipe,
         label="_".join(filter(None, labels)),
     )

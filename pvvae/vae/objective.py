@@ -44,7 +44,7 @@ from pvvae.vae.plugins import (
     RegularizerConfig,
 )
 from pvvae.vae.plugins.interface import mean_over_clips
-from pvvae.vae.plugins.masking import FutureConfig
+from pvvae.vae.plugins.masking import FutureConfig, with_padded_cells
 from pvvae.vae.regularized import RegularizedVAE
 
 # A config checks its values when it is made, which need not be repeated at every step.
@@ -67,6 +67,10 @@ class ObjectiveConfig:
     (slot) or per clip (sample). With a shared k, the dropped groups need not be encoded. Our
     default is batch: with r = 1 it saves the encoder 2 of 5 groups on average, whereas with slot
     all processes would wait for the one that drops least."""
+    max_padded_ratio: Share = field(default=0.0, metadata={"omit_default": True})
+    """Largest share of the remaining latent cells that the pad also replaces, at random and in half
+    of the clips; the paper has 0. The encoder sees their pixels, so the other cells learn to
+    describe them. It adds to any masking."""
     weight_rec: Weight = 10.0
     """Weight of the reconstruction loss (lambda_rec). Our default: other VAEs pair an L1 loss with
     LPIPS at weight 1, and the MSE is about 15 times smaller (0.0024 against 0.035 at 32 dB), so 10
@@ -285,10 +289,13 @@ def draw_mask(config: ObjectiveConfig, grid: Grid, draws: Draws) -> LatentMask:
     Raises:
         ConfigError: if it does not fit the grid, or hides a whole clip.
     """
+    draws = draws.named("masking")
     with said_of("objective.masking"):
-        mask = config.active_masking.draw(grid, draws.named("masking"))
+        mask = config.active_masking.draw(grid, draws)
         if config.masking is not None:
             mask.check((len(draws.positions), *grid[:3]))
+    if config.max_padded_ratio:
+        return with_padded_cells(mask, grid, draws, max_ratio=config.max_padded_ratio)
     return mask
 
 

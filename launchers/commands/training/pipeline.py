@@ -56,6 +56,7 @@ The paper's pipelines, in configs/cnn and configs/vit, also take these variables
   vae=MODEL        train no VAE, but train and score Latte on the latents of this one
   text=true        train Latte on captions instead of classes
   recipe=fast      fewer GPU-hours for the same steps and clips; changes the numbers a little
+  recipe=learnable our changes to the VAE, whose latents Latte learns sooner
   optimizer=muon   another optimizer for the VAE and Latte; the paper has adamw
   frames=N         the length of the clips in all stages; default: 17
   fps=N            the frame rate of the clips in all stages

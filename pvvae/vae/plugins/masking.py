@@ -3,7 +3,7 @@
 from abc import ABC, abstractmethod
 from dataclasses import dataclass
 from fractions import Fraction
-from math import ceil
+from math import ceil, inf
 from typing import Literal
 
 import torch
@@ -56,6 +56,22 @@ def most_dropped(groups: int, ratio: float) -> int:
     The ratio is taken as it is written: 0.29 of 100 groups are 29, where float64 has 28.999....
     """
     return int((groups - 1) * Fraction(str(ratio)))
+
+
+def with_padded_cells(
+    mask: LatentMask, grid: Grid, draws: Draws, *, max_ratio: float
+) -> LatentMask:
+    """Also pad random cells (B, t, h, w), as in SSVAE's latent masked reconstruction.
+
+    Half of the clips lose none, and each of the others has a share that is uniform up to
+    ``max_ratio``. These numbers are ours. One cell of a clip's earliest visible group always stays.
+    """
+    ratio = max_ratio * (2 * draws.named("ratio").uniform(1, 1, 1) - 1)
+    chance = draws.named("cells").uniform(*grid[:3])
+    kept, known = (one[:, 0] > 0 for one in mask.cells(chance.shape, chance.device))
+    rank = torch.where(known, chance - torch.arange(grid.groups)[:, None, None], -inf)
+    stays = (chance >= ratio) | (rank == rank.amax((1, 2, 3), keepdim=True))
+    return mask._replace(kept=kept & stays)
 
 
 @register(MaskingConfig, "future")

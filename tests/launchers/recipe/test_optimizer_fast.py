@@ -59,5 +59,5 @@ def test_the_users_keys_decide_the_clips_of_a_step():
     configs = configs_of(paper("recipe=fast", buckets, "objective.lpips_frames=8"))
     assert clips(configs["image_pretrain"]) == [16 * 3]
     assert configs["predictive"].objective.lpips_frames == 8
-    with pytest.raises(ConfigError, match="recipe: must be paper or fast, got 'quick'"):
+    with pytest.raises(ConfigError, match="recipe: must be paper, fast or learnable, got 'quick'"):
         paper("recipe=quick")
