@@ -170,7 +170,7 @@ def test_plugins_of_the_objective_add_no_wait(shards, tmp_path, monkeypatch):
     monkeypatch.setenv(STOP_FILE_VARIABLE, str(tmp_path / "stop"))
     monkeypatch.setattr(Monitor, "before", lambda *_: marks.append(len(WAITS)))
     objective = all_terms(write_small_dino(tmp_path / "dino"))
-    objective |= {"masking": {"name": "tubes"}, "weight_predicted": 0.5}
+    objective |= {"masking": {"name": "tubes"}, "weight_predicted": 0.5, "max_padded_ratio": 0.75}
     bucket = {"frames": 5, "height": 48, "width": 48, "batch": 1}
     words = in_words({"objective": objective, "data.buckets": [bucket], "pad": "repeat"})
     run_stage("predictive", shards, tmp_path, *GAN, *FAST, *words, "init=null", "steps=3")

@@ -39,6 +39,7 @@ def words(tmp_path_factory):
     settings = {"own": {"plugins": sorted(map(str, folder.glob("*.py"))), "objective": OWN}}
     for name in NAMES["masking"]:
         settings[name] = {"objective": terms | {"masking": member("masking", name)}, "steps": 3}
+    settings["padded"] = {"objective.max_padded_ratio": 0.75, "steps": 3}
     return {name: [*SMALL, *in_words(values)] for name, values in settings.items()}
 
 
@@ -86,7 +87,7 @@ def test_a_plan_counts_frozen_networks_and_what_a_mask_saves(words):
     assert plain < future < mixture < tubes
 
 
-@pytest.mark.parametrize("name", NAMES["masking"])
+@pytest.mark.parametrize("name", [*NAMES["masking"], "padded"])
 def test_one_process_gives_the_same_losses_and_gradients(
     name, words, runs, shards, tmp_path, group
 ):

@@ -13,7 +13,7 @@ from arch.interface import DEFAULT_MODEL, LatentFacts, Stride
 from pvvae.config import decode, encode
 from pvvae.errors import ConfigError
 from pvvae.model import PredictiveVAE
-from pvvae.vae.objective import Objective, ObjectiveConfig, draw_micro_batch, reconstruct
+from pvvae.vae.objective import Objective, ObjectiveConfig, draw_mask, draw_micro_batch, reconstruct
 from pvvae.vae.plugins import (
     DecoderInput,
     Draws,
@@ -338,3 +338,28 @@ def test_a_frozen_encoder_refuses_a_latent_loss_until_it_is_removed():
     with pytest.raises(ConfigError, match=r"regularizers\.a: .*frozen.*null"):
         config_of(*words)
     assert not config_of(*words, "objective.regularizers.a=null").objective.active_regularizers
+
+
+def cells_of(draws, grid, **keys):
+    mask = draw_mask(decode(ObjectiveConfig, keys), grid, draws)
+    return mask, *(one[:, 0] > 0 for one in mask.cells((len(draws.positions), *grid[:3]), CPU))
+
+
+def test_padded_cells_spare_half_of_the_clips_and_take_a_uniform_share_of_the_others():
+    keys = {"max_drop_ratio": 0.0, "max_padded_ratio": 0.8}
+    mask, kept, _ = cells_of(Draws.of(0, 2000), Grid(5, 16, 16, STRIDE), **keys)
+    shares = (~kept).float().mean((1, 2, 3))
+    assert mask.visible is None and (shares == 0).float().mean() == pytest.approx(0.5, abs=0.03)
+    quartiles = shares[shares > 0].quantile(torch.tensor([0.25, 0.5, 0.75]))
+    assert quartiles.tolist() == pytest.approx([0.2, 0.4, 0.6], abs=0.03)
+
+
+@pytest.mark.parametrize("name", NAMES["masking"])
+def test_padded_cells_add_to_any_mask_and_never_take_a_whole_clip(name):
+    grid, keys = Grid(3, 1, 2, STRIDE), {"masking": member("masking", name)}
+    for seed in range(10):
+        draws = Draws.of(seed, 64)
+        before, kept_before, _ = cells_of(draws, grid, **keys)
+        after, kept, known = cells_of(draws, grid, **keys, max_padded_ratio=1.0)
+        assert (kept <= kept_before).all() and kept.sum() < kept_before.sum()
+        assert after.skipped == before.skipped and known.flatten(1).any(1).all()
