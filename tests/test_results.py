@@ -47,12 +47,12 @@ SKY = RESULTS / "prediction-sky"
 """A study whose page also has the figures of independent checks."""
 SKY_DECODERS = RESULTS / "decoder-sky"
 """A study that still lacks seeds, and so gives no answer."""
-RECIPES_SKY, RECIPES_BALLS = RESULTS / "recipes-sky", RESULTS / "recipes-balls"
-"""Two pilots of one seed, which share a page and ran only some of their rows."""
+OUR_SKY, OURS = RESULTS / "recipe-sky", "Our recipe"
+"""The test of recipe=learnable, whose page also has its pilot."""
 STUDIES = sorted(
     {path.parent for path in RESULTS.glob("*/outcomes")}
     - {RECIPE, PREDICTION, DECODERS, PLUS, PLUS_BALLS, FIGURE5, *TABLES, LAYOUT}
-    - {TABLE7, TABLE7_DROID, SKY, SKY_DECODERS, RECIPES_SKY, RECIPES_BALLS}
+    - {TABLE7, TABLE7_DROID, SKY, SKY_DECODERS, OUR_SKY}
 )
 PAGES = sorted(RESULTS.rglob("*.md"))
 SECTIONS = [
@@ -139,28 +139,26 @@ def test_the_fresh_decoders_of_flying_objects_have_the_stored_figures():
         assert f"| {' | '.join((row, *cells))} |" in (SKY / "README.md").read_text()
 
 
-def pilot_rows(folder, measure, shift):
-    """The lines of a pilot's table, whose target is the final value of the paper's row."""
-    outcomes = {(one.arm["latents"], one.arm["time_shift"]): one for one in read_outcomes(folder)}
-    target = outcomes[PAPER, shift].values[measure]
-    for arm, one in outcomes.items():
-        curve, values = one.curves[measure], one.values
-        reached = min(error for _, error in curve) <= target
-        steps = f"{round(first_crossing(curve, target), -1):,.0f}" if reached else "never"
-        names = (measure, "floor") if measure == "tracks" else (measure, "good", "speed")
-        cells = (*arm, steps, *(f"{values[name]:.2f}" for name in names), f"{values['psnr']:.1f}")
-        yield f"| {' | '.join(cells)} |"
+def recipe_rows():
+    """The lines of the table of our recipe on flying objects."""
+    for row in (PAPER, OURS):
+        curves = [dict(one.curves["tracks"]) for one in outcomes_of(row, OUR_SKY)]
+        means = [np.mean([curve[step] for curve in curves]) for step in range(0, 1001, 250)]
+        floor, psnr = (by_seed(row, one, OUR_SKY).mean() for one in ("floor", "psnr"))
+        yield f"| {row} | {' | '.join(f'{one:.2f}' for one in (*means, floor))} | {psnr:.1f} |"
 
 
-@pytest.mark.parametrize(
-    ("folder", "measure", "shift"), [(RECIPES_SKY, "tracks", "10"), (RECIPES_BALLS, "path", "40")]
-)
-def test_the_pilots_of_recipes_have_the_stored_figures(folder, measure, shift, tmp_path):
-    lines = set(pilot_rows(folder, measure, shift))
-    assert len(lines) > 5 and lines <= set((RECIPES_SKY / "README.md").read_text().splitlines())
-    assert {tuple(one.scored) for one in read_outcomes(folder)} == {("validation",)}
-    assert cli.main(["study", str(folder / "study.yaml"), "--report", "--out", str(tmp_path)]) == 0
-    assert "With padded cells" in (tmp_path / "study.md").read_text()
+def test_the_verdict_on_our_recipe_follows_from_the_stored_curves(tmp_path):
+    text = (OUR_SKY / "README.md").read_text()
+    steps = log_ratios_of_steps(OURS, PAPER, "tracks", 1, OUR_SKY)
+    mean, low, high = -100 * np.expm1(with_interval(steps))
+    assert (steps < 0).all() and mean < 50 and "misses our aim of half" in text
+    assert f"{in_percent((mean, high, low))} fewer steps" in text
+    gain = by_seed(OURS, "psnr", OUR_SKY) - by_seed(PAPER, "psnr", OUR_SKY)
+    assert "{:.2f} dB [{:.2f}, {:.2f}]".format(*with_interval(gain)) in text
+    assert all(line in text for line in recipe_rows())
+    assert cli.main(["study", str(OUR_SKY / "study.yaml"), "--report", "--out", str(tmp_path)]) == 0
+    assert f"needs {mean:.0f}% fewer steps" in (tmp_path / "study.md").read_text()
 
 
 def test_the_table_of_lattes_recipes_has_the_stored_figures(tmp_path: Path) -> None:
