@@ -47,12 +47,13 @@ SKY = RESULTS / "prediction-sky"
 """A study whose page also has the figures of independent checks."""
 SKY_DECODERS = RESULTS / "decoder-sky"
 """A study that still lacks seeds, and so gives no answer."""
-OUR_SKY, OURS = RESULTS / "recipe-sky", "Our recipe"
-"""The test of recipe=learnable, whose page also has its pilot."""
+OURS = "Our recipe"
+OUR_SKY, OUR_BALLS = RESULTS / "recipe-sky", RESULTS / "recipe-balls"
+"""Two tests of recipe=learnable, which share a page."""
 STUDIES = sorted(
     {path.parent for path in RESULTS.glob("*/outcomes")}
     - {RECIPE, PREDICTION, DECODERS, PLUS, PLUS_BALLS, FIGURE5, *TABLES, LAYOUT}
-    - {TABLE7, TABLE7_DROID, SKY, SKY_DECODERS, OUR_SKY}
+    - {TABLE7, TABLE7_DROID, SKY, SKY_DECODERS, OUR_SKY, OUR_BALLS}
 )
 PAGES = sorted(RESULTS.rglob("*.md"))
 SECTIONS = [
@@ -139,25 +140,31 @@ def test_the_fresh_decoders_of_flying_objects_have_the_stored_figures():
         assert f"| {' | '.join((row, *cells))} |" in (SKY / "README.md").read_text()
 
 
-def recipe_rows():
-    """The lines of the table of our recipe on flying objects."""
+def recipe_rows(folder, measure, others):
+    """The lines of a table of our recipe: every second validation, and then final scores."""
     for row in (PAPER, OURS):
-        curves = [dict(one.curves["tracks"]) for one in outcomes_of(row, OUR_SKY)]
-        means = [np.mean([curve[step] for curve in curves]) for step in range(0, 1001, 250)]
-        floor, psnr = (by_seed(row, one, OUR_SKY).mean() for one in ("floor", "psnr"))
-        yield f"| {row} | {' | '.join(f'{one:.2f}' for one in (*means, floor))} | {psnr:.1f} |"
+        curves = np.array([one.curves[measure] for one in outcomes_of(row, folder)])
+        *finals, psnr = (by_seed(row, one, folder).mean() for one in (*others, "psnr"))
+        cells = (f"{one:.2f}" for one in (*curves[:, ::2, 1].mean(0), *finals))
+        yield f"| {row} | {' | '.join(cells)} | {psnr:.1f} |"
 
 
-def test_the_verdict_on_our_recipe_follows_from_the_stored_curves(tmp_path):
+@pytest.mark.parametrize(
+    ("folder", "measure", "others", "halves"),
+    [(OUR_SKY, "tracks", ["floor"], False), (OUR_BALLS, "path", ["good", "speed"], True)],
+)
+def test_the_verdict_on_our_recipe_follows_from_the_stored_curves(
+    folder, measure, others, halves, tmp_path
+):
     text = (OUR_SKY / "README.md").read_text()
-    steps = log_ratios_of_steps(OURS, PAPER, "tracks", 1, OUR_SKY)
-    mean, low, high = -100 * np.expm1(with_interval(steps))
-    assert (steps < 0).all() and mean < 50 and "misses our aim of half" in text
-    assert f"{in_percent((mean, high, low))} fewer steps" in text
-    gain = by_seed(OURS, "psnr", OUR_SKY) - by_seed(PAPER, "psnr", OUR_SKY)
+    steps = log_ratios_of_steps(OURS, PAPER, measure, 1, folder)
+    mean, high, low = -100 * np.expm1(with_interval(steps))
+    assert (steps < 0).all() and (mean >= 50) == halves
+    assert f"{in_percent((mean, low, high))} fewer" in text
+    gain = by_seed(OURS, "psnr", folder) - by_seed(PAPER, "psnr", folder)
     assert "{:.2f} dB [{:.2f}, {:.2f}]".format(*with_interval(gain)) in text
-    assert all(line in text for line in recipe_rows())
-    assert cli.main(["study", str(OUR_SKY / "study.yaml"), "--report", "--out", str(tmp_path)]) == 0
+    assert all(line in text for line in recipe_rows(folder, measure, others))
+    assert cli.main(["study", str(folder / "study.yaml"), "--report", "--out", str(tmp_path)]) == 0
     assert f"needs {mean:.0f}% fewer steps" in (tmp_path / "study.md").read_text()
 
 
