@@ -5,6 +5,7 @@ import pytest
 
 from launchers.jobs.command import StageCommand
 from launchers.pipelines.pipeline import read_pipeline
+from pvvae import config as codec
 from pvvae.config.sources import SHIPPED_CONFIGS
 from pvvae.data.video.video import write_video
 from stages import program
@@ -34,6 +35,10 @@ def write_videos(folder="videos", *, size=(64, 96), count=3, frames=20):
 
 def paper(*words, network="cnn"):
     return read_pipeline(SHIPPED_CONFIGS / network / "pipeline.yaml", words)
+
+
+def changed(one, other):
+    return {line.partition(":")[0].partition("[")[0] for line in codec.differences(one, other)}
 
 
 def configs_of(pipeline):

@@ -7,8 +7,7 @@ import pytest
 from launchers.studies.request import read
 from pvvae import config as codec
 from pvvae.errors import ConfigError
-from tests.launchers.recipe.conftest import configs_of, paper
-from tests.launchers.recipe.test_optimizer_fast import changed
+from tests.launchers.recipe.conftest import changed, configs_of, paper
 from tests.support.processes import ROOT
 
 NETWORK, PADDING = {"backbone.attention", "backbone.head"}, {"objective.max_padded_ratio"}

@@ -5,13 +5,9 @@ from launchers.studies.request import read
 from pvvae import config as codec
 from pvvae.config.sources import SHIPPED_CONFIGS
 from pvvae.errors import ConfigError
-from tests.launchers.recipe.conftest import configs_of, paper
+from tests.launchers.recipe.conftest import changed, configs_of, paper
 
 PIXELS = {"objective.lpips_precision", "data.resize"}
-
-
-def changed(one, other):
-    return {line.partition(":")[0].partition("[")[0] for line in codec.differences(one, other)}
 
 
 def clips(config):
