@@ -43,7 +43,7 @@ ZERO = {
     *("block", "feature_blocks"),
     *("encoder_blocks", "decoder_blocks", "encoder_attentions", "decoder_attentions", "min_side"),
     *("speed", "predictability", "sprites", "max_unusable", "quality", "camera_motion"),
-    *("max_ratio", "cosine_margin", "structure_margin", "probability"),
+    *("max_ratio", "max_padded_ratio", "cosine_margin", "structure_margin", "probability"),
     *("keep_older", "recoding", "text_width", "added_camera_motion", "held_out_camera_motion"),
 }
 """Keys of which 0 means something in every class that has them, but for those in ``NEEDED``."""
