@@ -86,7 +86,7 @@ def test_a_page_is_made_from_the_committed_outcomes(folder: Path, tmp_path: Path
 
 
 @pytest.mark.parametrize(
-    ("folder", "says"), [(SKY, "needs 42% fewer steps"), (SKY_DECODERS, "Only 4 of 10 runs")]
+    ("folder", "says"), [(SKY, "needs 42% fewer steps"), (SKY_DECODERS, "Only 6 of 10 runs")]
 )
 def test_a_study_of_flying_objects_gives_its_page_without_the_videos(folder, says, tmp_path):
     assert cli.main(["study", str(folder / "study.yaml"), "--report", "--out", str(tmp_path)]) == 0
