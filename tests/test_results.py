@@ -50,10 +50,12 @@ SKY_DECODERS = RESULTS / "decoder-sky"
 OURS = "Our recipe"
 OUR_SKY, OUR_BALLS = RESULTS / "recipe-sky", RESULTS / "recipe-balls"
 """Two tests of recipe=learnable, which share a page."""
+RATES = RESULTS / "rate-formula"
+"""Sweeps with one seed and no claims."""
 STUDIES = sorted(
     {path.parent for path in RESULTS.glob("*/outcomes")}
     - {RECIPE, PREDICTION, DECODERS, PLUS, PLUS_BALLS, FIGURE5, *TABLES, LAYOUT}
-    - {TABLE7, TABLE7_DROID, SKY, SKY_DECODERS, OUR_SKY, OUR_BALLS}
+    - {TABLE7, TABLE7_DROID, SKY, SKY_DECODERS, OUR_SKY, OUR_BALLS, RATES}
 )
 PAGES = sorted(RESULTS.rglob("*.md"))
 SECTIONS = [
