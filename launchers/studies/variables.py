@@ -283,7 +283,7 @@ def _places(study: Study, recipe: Recipe) -> dict[str, Any]:
         return comparison_places(study, size)
     return {
         "folder": f"{study.folder}/{recipe.name if len(networks) == 1 else size}",
-        "shares": tuple(f"{folder}/{name}" for folder in study.shares for name in names),
+        "shares": (*study.shares, *(f"{one}/{name}" for one in study.shares for name in names)),
         "pipelines": tuple(
             dict.fromkeys(
                 str(Path(folder).parent / name) for folder in study.pipelines for name in names

@@ -140,6 +140,14 @@ def test_a_copy_is_not_stale_where_the_videos_lie_elsewhere(waves, tmp_path, mon
     assert "Only 1 of 20 runs" in page and "stale" not in page
 
 
+def test_a_study_with_variables_reuses_the_runs_in_a_folder_that_it_names(ask):
+    first = ask("table5", "size=tiny", "folder=first")
+    task = next(task for task in first.whole.tasks.values() if task.stage == "images")
+    write_json(task.folder / "finished.json", {})
+    second = ask("table5", "size=tiny", "folder=second", "shares=[first]")
+    assert second.whole.tasks[task.address].folder == task.folder
+
+
 def test_without_variables_a_study_is_the_paper_s():
     study = read(CONFIGS / "studies/table7.yaml", ["slurm.nodes=4"], seeds=[0], only=None).study
     assert study.folder == "runs/studies/table7" and study.paper and not study.note
