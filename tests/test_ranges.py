@@ -131,7 +131,7 @@ OFF_AT_ZERO |= {"Config.pan_speed"}
 
 
 def meaningful(config: type[Any], key: str, value: float) -> bool:
-    if value in LOOSE.get(key, ()):
+    if value in LOOSE.get(key, ()) or (config.__name__ == "RateFormula" and value in (-1, 0)):
         return True
     name = f"{config.__name__}.{key}"
     if value == 0 and name in OFF_AT_ZERO:

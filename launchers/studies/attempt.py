@@ -32,7 +32,7 @@ from pvvae.study.runs.kept_rows import arch_variables
 from pvvae.study.runs.rate_choice import DIVERGED, choose, further_run
 from pvvae.study.spec.entries import referred
 from pvvae.study.spec.expansion import Task
-from pvvae.study.spec.variations import RATE, Sweep
+from pvvae.study.spec.variations import RATE, Sweep, scaled_rate
 
 # --- On this machine
 
@@ -172,6 +172,8 @@ class ArrayTask:
     retries: int
     sweep: Sweep | None = None
     """The sweep that chooses the learning rate of ``config`` when the task starts."""
+    rate_times: float = 1.0
+    """The multiple of that learning rate which it takes."""
     part_of: Sweep | None = None
     """The sweep that it belongs to, if that may need further runs."""
     variables: Mapping[str, str] = field(default_factory=dict)
@@ -184,6 +186,8 @@ class ArrayTask:
         # Queued jobs are recognised by their lines, so these keys are left out at their defaults.
         if not self.variables:
             del plain["variables"]
+        if self.rate_times == 1:
+            del plain["rate_times"]
         if self.part_of is None:
             del plain["part_of"]
         if self.sweep and not self.sweep.extends:
@@ -243,7 +247,7 @@ class ArrayTask:
             except ConfigError as error:
                 self.note(MISTAKE, seconds=0.0, why=str(error))
                 raise ConfigError(f"{self.run}: not started: {error}") from None
-            config = apply_values(config, {RATE: rate})
+            config = apply_values(config, {RATE: scaled_rate(rate, self.rate_times)})
         path = Path(self.study, JOBS).parent / CONFIGS / f"{self.address}.yaml"
         write_text(path, yaml.safe_dump(config, sort_keys=False))
         return path
@@ -298,6 +302,7 @@ def array_task(asked: StudyRequest, task: Task) -> ArrayTask:
         words=asked.command(task).words if command else (),
         retries=asked.study.retries,
         sweep=task.sweep,
+        rate_times=task.rate_times,
         variables=arch_variables(task.sets),
         part_of=asked.expansion.extending.get(task.address),
     )

@@ -29,6 +29,7 @@ from pvvae.study.scaling.joint_law_analysis import (
 )
 from pvvae.study.spec.entries import (
     CONFIG,
+    RATE_OF,
     LawEntry,
     MeasureEntry,
     Sets,
@@ -52,7 +53,7 @@ from pvvae.study.spec.law_study import (
     network_key,
 )
 from pvvae.study.spec.study import Study
-from pvvae.study.spec.variations import built_width, near_width, width_of
+from pvvae.study.spec.variations import RATE, built_width, near_width, scaled_rate, width_of
 
 
 def _measure(value: str, label: str, fallback: str | None = None) -> MeasureEntry:
@@ -88,7 +89,8 @@ def with_laws(study: Study) -> LawStudy:
         with prefixed(f"laws.{name}"):
             design = _design(name, entry, plain)
         designs.append(design)
-        models |= dict(_models(design, {CONFIG: study.stages[entry.stage].config, **sets}, plain))
+        stage = study.stages[entry.stage]
+        models |= dict(_models(design, {CONFIG: stage.config, **sets}, is_swept=bool(stage.sweep)))
     first, *others = (study.stages[entry.stage] for entry in study.laws.values())
     if any(other.sweep != first.sweep for other in others):
         raise ConfigError("laws: their stages must have the same `sweep`")
@@ -174,6 +176,7 @@ def _design(name: str, entry: LawEntry, plain: Mapping[str, Any]) -> LawDesign:
         lengths=tuple(sorted(lengths)),
         plain=plain,
         withheld_length=entry.withheld_length,
+        rate_formula=entry.rate_formula,
     )
 
 
@@ -186,17 +189,22 @@ def _parameters(plain: Mapping[str, Any], width: int) -> int:
 
 
 def _models(
-    design: LawDesign, sets: Sets, plain: Mapping[str, Any]
+    design: LawDesign, sets: Sets, *, is_swept: bool
 ) -> Iterator[tuple[str, dict[str, Sets]]]:
     """The label and the overrides of each value of the factor ``MODEL``."""
-    optimizer = codec.decode(OptimizerConfig, plain["optimizer"])
+    optimizer = codec.decode(OptimizerConfig, design.plain["optimizer"])
     for label, size in design.models.items():
         *shorter, longest = design.lengths_of(label)
         # The trunk is the longest run, so the branch of that length only repeats the last step.
         kept = [*(max(1, optimizer.cooldown_start(steps) or 0) for steps in shorter), longest - 1]
         own = {k: v for k, v in sets.items() if k != "steps"}
         own |= {f"{design.part}.{k}": v for k, v in near_width(design.network, size.width).items()}
-        yield label, {TRUNK: own | {"steps": longest, "loop.keep_steps": kept}, BRANCH: own}
+        trunk: Sets = {"steps": longest, "loop.keep_steps": kept}
+        if design.rate_formula and not is_swept:
+            own[RATE] = scaled_rate(design.unswept_rate, design.rate_times_of(label))
+        elif design.rate_formula and label != design.widest:
+            trunk[RATE_OF] = {MODEL: design.widest}
+        yield label, {TRUNK: own | trunk, BRANCH: own}
 
 
 # --- Withheld runs
@@ -230,10 +238,11 @@ def write_forecasts(study: LawStudy, cells: Sequence[Trial], outcomes: Sequence[
     """Write the forecast of each law whose fitted runs are finished, until its test has begun."""
     for design in study.designs:
         trunks = [cell.runs[TRUNK] for cell in cells if cell.arm[MODEL] == design.withheld]
-        own = [task for t in trunks for task in (t, *t.before) if task.stage.startswith(TRUNK)]
+        swept = [] if design.rate_formula else [task for task in trunks if task.sweep]
+        own = [*trunks, *(one for t in swept for one in t.before if one.stage.startswith(TRUNK))]
         # Splits and latents of a sweep are shared with the fitted models.
         begun = any(task.folder.exists() for task in own if "optimizer" in task.plain)
-        begun |= any(task.sweep is not None and not task.before for task in trunks)
+        begun |= any(not task.before for task in swept)
         if begun or any(one.arm.get(MODEL) == design.withheld for one in outcomes):
             continue
         law = analyse_law(study, design, outcomes)

@@ -22,7 +22,7 @@ from pvvae.study.runs.journal import Attempt
 from pvvae.study.runs.kept_rows import arch_variables
 from pvvae.study.runs.rate_choice import DIVERGED, choose, further_run, stored_choice
 from pvvae.study.spec.expansion import Task, Trial
-from pvvae.study.spec.variations import RATE, Sweep
+from pvvae.study.spec.variations import RATE, Sweep, scaled_rate
 
 
 def run_study(asked: StudyRequest, *, at_once: int, processes: int) -> int:
@@ -94,7 +94,7 @@ class _Runner(Runner[Ended]):
             choice = choose(task.sweep, self._asked.journal)
         except ConfigError as error:
             return str(error)
-        _say(f"{task.name}: takes the learning rate {choice.rate:g}")
+        _say(f"{task.name}: takes the learning rate {scaled_rate(choice.rate, task.rate_times):g}")
         return ""
 
     def _extend_sweeps(self) -> None:

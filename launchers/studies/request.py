@@ -79,7 +79,7 @@ from pvvae.study.spec.law_study import LawStudy
 from pvvae.study.spec.removal import without_nulls, without_removed
 from pvvae.study.spec.sections import Conditions, merge_study
 from pvvae.study.spec.study import Study, decode_study
-from pvvae.study.spec.variations import RATE, SWEEP, with_sweep_stages
+from pvvae.study.spec.variations import RATE, SWEEP, scaled_rate, with_sweep_stages
 
 
 class PipelineRuns:
@@ -249,7 +249,7 @@ class StudyRequest:
         if task.sweep is not None:
             choice = stored_choice(task.sweep)
             sets.pop(RATE, None)  # it must come after a whole section `optimizer`
-            sets[RATE] = UNCHOSEN if choice is None else choice.rate
+            sets[RATE] = UNCHOSEN if choice is None else scaled_rate(choice.rate, task.rate_times)
         if self.study.plugins or CODE in task.sets:
             sets["plugins"] = list(task.plain["plugins"])
         if self.rules:

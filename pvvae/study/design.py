@@ -18,6 +18,7 @@ from pvvae.files import write_text
 from pvvae.run.declarations import PROVENANCE
 from pvvae.run.fingerprints import digest_of
 from pvvae.study.outcomes import OUTCOMES, Outcome, read_outcomes
+from pvvae.study.spec.entries import RateFormula
 from pvvae.study.spec.expansion import RUNS, SWEEPS
 from pvvae.study.spec.law_study import LawDesign, LawStudy, ModelSize
 from pvvae.study.spec.study import DeclaredStudy, Study
@@ -65,5 +66,6 @@ def _law_design(plain: Mapping[str, Any]) -> LawDesign:
         "models": {name: ModelSize(**size) for name, size in plain["models"].items()},
         "videos": tuple(map(Fraction, plain["videos"])),
         "lengths": tuple(plain["lengths"]),
+        "rate_formula": (formula := plain.get("rate_formula")) and RateFormula(**formula),
     }
     return LawDesign(**{**plain, **read})

@@ -45,7 +45,7 @@ def edge_warnings(sweeps: Sequence[Swept]) -> list[str]:
 
 
 def law_edge_warnings(study: LawStudy, cells: Sequence[Condition]) -> list[str]:
-    """As ``edge_warnings``, for each width. The laws share their multiples of the rate."""
+    """As ``edge_warnings``, for each swept width. The laws share their multiples of the rate."""
     choices = {
         cell.arm[MODEL]: outcome.sweeps[TRUNK]
         for cell in cells
@@ -58,7 +58,7 @@ def law_edge_warnings(study: LawStudy, cells: Sequence[Condition]) -> list[str]:
         f"{study.laws[design.name].stage}.optimizer.lr."
         for design in study.designs
         for model, choice in choices.items()
-        if model in design.models and choice.edge
+        if model in ([design.widest] if design.rate_formula else design.models) and choice.edge
     ]
 
 

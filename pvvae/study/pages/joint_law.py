@@ -58,6 +58,7 @@ from pvvae.study.scaling.joint_law_sentences import (
 )
 from pvvae.study.spec.law_study import (
     LOSS,
+    MODEL,
     PCA,
     PSNR,
     STEPS,
@@ -66,7 +67,7 @@ from pvvae.study.spec.law_study import (
     LawDesign,
     LawStudy,
 )
-from pvvae.study.spec.variations import at_length, near_width
+from pvvae.study.spec.variations import at_length, near_width, scaled_rate
 from pvvae.study.wording import capitalised
 
 # --- Plots
@@ -292,24 +293,28 @@ def _runs(law: LawAnalysis) -> Grid:
 
     def row(runs: Sequence[LawRun]) -> list[str]:
         first, choice = runs[0], runs[0].chosen.sweeps.get(TRUNK)
+        times = law.design.rate_times_of(first.chosen.arm[MODEL])
         known = ([value for run in runs if (value := of(run))] for of in columns.values())
         return [
             f"{first.size.width}{' (withheld)' if first in law.withheld else ''}",
             f"{first.size.parameters:,}",
-            ABSENT if choice is None else f"{choice.rate:g}",
+            ABSENT if choice is None else f"{scaled_rate(choice.rate, times):g}",
             f"{first.videos:,.0f}",
             ", ".join(run.chosen.arm[STEPS] for run in runs),
             ", ".join(digits(run.chosen.values[LOSS]) for run in runs),
             *(digits(fmean(values)) if values else ABSENT for values in known),
         ]
 
+    formula = ""
+    if one := law.design.rate_formula:
+        formula = f" The rate is proportional to width^{one.width:g} x steps^{one.steps:g}."
     head = ("Width", "Parameters", "Rate", "Videos", "Steps by seed", "Loss by seed", *columns)
     return _grid(
         "Runs",
         head,
         map(row, cells.values()),
         f"Steps are chosen on the validation clips, and the {law.design.loss} is that of the other "
-        "held-out clips.",
+        f"held-out clips.{formula}",
     )
 
 

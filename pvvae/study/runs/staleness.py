@@ -20,7 +20,7 @@ from pvvae.study.runs.rate_choice import stored_choice
 from pvvae.study.spec.entries import REFERENCE, referred
 from pvvae.study.spec.expansion import DIGITS, RUNS, Task, Trial
 from pvvae.study.spec.study import Study
-from pvvae.study.spec.variations import RATE
+from pvvae.study.spec.variations import RATE, scaled_rate
 
 
 def why_another(cell: Trial, study: Study | None = None) -> str:
@@ -57,7 +57,7 @@ def _differences(task: Task, folders: Mapping[str, str]) -> list[str]:
         choice = stored_choice(task.sweep)
         if choice is None:
             return [f"its learning rate came from {task.sweep.file}, which is gone"]
-        now = codec.apply_values(now, {RATE: choice.rate})
+        now = codec.apply_values(now, {RATE: scaled_rate(choice.rate, task.rate_times)})
     now = migrate(task.folder, now) if MIGRATED in read_provenance(task.folder) else now
     asked = {key: _asked(now[key], then.get(key), folders) for key in now}
     return codec.differences(restricted(then, asked), asked)  # see stored.hashes

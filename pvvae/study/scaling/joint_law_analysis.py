@@ -47,7 +47,7 @@ from pvvae.study.spec.law_study import (
     LawStudy,
     ModelSize,
 )
-from pvvae.study.spec.variations import built_width, width_of
+from pvvae.study.spec.variations import built_width, scaled_rate, width_of
 
 # --- Finished runs
 
@@ -237,7 +237,7 @@ def advise(
         parameters=amount(0, 1.0),
         width=width,
         built_steps=max(1, round(built)),
-        rate=_rate(design, runs, width),
+        rate=_rate(design, runs, width, max(1, built)),
         steps=amount(1, pace.tokens_per_step),
         used=tokens * (pace.fixed + pace.per_parameter * parameters),
         loss=fitted.positive(lambda law: best(law, videos)[2]),
@@ -246,9 +246,13 @@ def advise(
     )
 
 
-def _rate(design: LawDesign, runs: Sequence[LawRun], width: int) -> float:
-    """Extrapolate the swept learning rates to ``width`` by a power law (exponent -1 to 0)."""
+def _rate(design: LawDesign, runs: Sequence[LawRun], width: int, steps: float) -> float:
+    """The learning rate of a run by the law's formula, or else by a power law through the swept
+    widths, with an exponent between -1 and 0."""
     swept = {run.size.width: one.rate for run in runs if (one := run.chosen.sweeps.get(TRUNK))}
+    if design.rate_formula:
+        rate = next(iter(swept.values()), design.unswept_rate)
+        return scaled_rate(rate, design.rate_times(width, steps))
     if len(swept) < 2:
         return float(design.plain["optimizer"]["lr"])
     widths, rates = np.log(list(swept.items())).T

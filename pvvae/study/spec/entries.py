@@ -324,11 +324,22 @@ Part = str | Positive
 
 
 @dataclass(frozen=True, kw_only=True)
+class RateFormula:
+    """A learning rate that is proportional to a power of the width and one of the steps."""
+
+    width: Annotated[float, Range(-2.0, 2.0)]
+    """Exponent of the network's width."""
+    steps: Annotated[float, Range(-2.0, 2.0)]
+    """Exponent of the run's steps."""
+
+
+@dataclass(frozen=True, kw_only=True)
 class LawEntry:
     """The design of a joint scaling law: a grid of widths, video fractions and run lengths."""
 
     stage: str
-    """The stage that trains the network. Its ``sweep`` is run for each width."""
+    """The stage that trains the network. Its ``sweep`` is run for each width, unless there is a
+    ``rate_formula``."""
     subset: str = "subset"
     """Name of the stage that selects a ``fraction`` of the training videos."""
     widths: tuple[Part, ...]
@@ -345,6 +356,9 @@ class LawEntry:
     """Fraction of the training videos that the held-out run uses."""
     withheld_length: Count = 1
     """Factor by which the held-out run multiplies each of the training ``lengths``."""
+    rate_formula: RateFormula | None = None
+    """Exponents that scale one learning rate to every run: that of the widest fitted network's
+    sweep, or without a sweep that of the stage."""
 
     def __post_init__(self) -> None:
         fractions("withheld_width", (self.withheld_width,))

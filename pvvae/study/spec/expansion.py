@@ -82,6 +82,8 @@ class Task:
     """Stage to address of the runs that it builds on."""
     sweep: Sweep | None = None
     """The sweep that chooses its learning rate, overriding that of ``sets`` and ``plain``."""
+    rate_times: float = 1.0
+    """The multiple of that learning rate which it takes."""
     before: tuple[Task, ...] = field(default=(), compare=False, repr=False)
     """Until the rate is chosen: the runs of the sweep, after those that they build on."""
 
@@ -396,6 +398,8 @@ class _Expander:
         needs = {name: task.address for name, task in needed.items()}
         modules = self._modules_of(stage, sets)
         content = [stage, text, drawn, needs, *(sweep[0].identity if sweep[0] else ()), *modules]
+        times = self._study.rate_times(arm, stage) if sweep[0] else 1.0
+        content += [times] * (times != 1)
         address = _digest([*content, *self._code(stage, sets, _digest(content))])
         if address not in self._tasks:
             labels = {f for a in needs.values() for f in self._labels[a]} | own.keys()
@@ -417,6 +421,7 @@ class _Expander:
                 plain=plain,
                 needs=needs,
                 sweep=sweep[0],
+                rate_times=times,
                 before=sweep[1],
             )
         return self._tasks[address]

@@ -7,7 +7,9 @@ from fractions import Fraction
 from typing import Any
 
 from pvvae.study.outcomes import Arm
+from pvvae.study.spec.entries import RateFormula
 from pvvae.study.spec.study import Study
+from pvvae.study.spec.variations import width_of
 
 MODEL, VIDEOS, STEPS = "model", "videos", "steps"
 """The factors of a ``LawStudy``."""
@@ -52,6 +54,8 @@ class LawDesign:
     """The resolved config of its stage."""
     withheld_length: int = 1
     """How many times as long the withheld model trains."""
+    rate_formula: RateFormula | None = None
+    """None if each width has a learning rate of its own."""
 
     @property
     def part(self) -> str:
@@ -91,6 +95,28 @@ class LawDesign:
         return tuple(times * steps for steps in self.lengths)
 
     @property
+    def widest(self) -> str:
+        """The label of the widest fitted model, whose sweep the formula starts from."""
+        return list(self.models)[-2]
+
+    def rate_times(self, width: float, steps: float) -> float:
+        """The formula's learning rate for a run, as a multiple of the widest fitted model's."""
+        if (formula := self.rate_formula) is None:
+            return 1.0
+        wider, longer = width / self.models[self.widest].width, steps / self.lengths[-1]
+        return math.pow(wider, formula.width) * math.pow(longer, formula.steps)
+
+    def rate_times_of(self, model: str) -> float:
+        """That multiple for a model's longest run, whose learning rate its branches keep."""
+        return self.rate_times(self.models[model].width, self.lengths_of(model)[-1])
+
+    @property
+    def unswept_rate(self) -> float:
+        """The widest fitted model's learning rate without a sweep, from that of the stage."""
+        own = self.rate_times(width_of(self.network) or 1, self.plain["steps"])
+        return float(self.plain["optimizer"]["lr"]) / own
+
+    @property
     def arms(self) -> list[Arm]:
         """Its cells: the fitted ones, then the withheld ones."""
         *fitted, withheld = self.models
@@ -125,6 +151,12 @@ class LawStudy(Study):
     """A study of joint scaling laws."""
 
     designs: tuple[LawDesign, ...]
+
+    def rate_times(self, arm: Arm, stage: str) -> float:
+        if stage not in (TRUNK, BRANCH):
+            return 1.0
+        (design,) = (design for design in self.designs if arm[MODEL] in design.models)
+        return design.rate_times_of(arm[MODEL])
 
     def is_withheld(self, arm: Arm) -> bool:
         """Whether a cell belongs to a run that a law forecasts."""

@@ -218,6 +218,10 @@ class DeclaredStudy:
             merged |= self.factors[factor][label].get(stage, {})
         return merged
 
+    def rate_times(self, arm: Arm, stage: str) -> float:
+        """The multiple of a sweep's learning rate at which a cell's stage trains."""
+        return 1.0
+
     def has_budget(self, stage: str) -> bool:
         """Whether the steps of a stage follow from FLOPs in any cell."""
         values = (value for values in self.factors.values() for value in values.values())

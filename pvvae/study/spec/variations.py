@@ -183,6 +183,11 @@ def grid(entry: SweepEntry, plain: Mapping[str, Any]) -> list[float]:
     return sorted({float(f"{rate:.6g}") for rate in entry.rates or [own * t for t in entry.times]})
 
 
+def scaled_rate(rate: float, times: float) -> float:
+    """A multiple of a learning rate, to three significant digits unless it is the rate itself."""
+    return rate if times == 1 else float(f"{rate * times:.3g}")
+
+
 def shortened(entry: SweepEntry, plain: Mapping[str, Any], *, quick: bool) -> Sets:
     """The overrides of a sweep's runs, but for their clips and their rate."""
     share = entry.share or (entry.quick_share if quick else 1)

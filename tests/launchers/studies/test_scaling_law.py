@@ -2,7 +2,7 @@
 
 import json
 import shlex
-from dataclasses import replace
+from dataclasses import asdict, replace
 from fractions import Fraction
 from pathlib import Path
 
@@ -14,16 +14,19 @@ from launchers import cli
 from launchers.jobs.command import StageCommand
 from launchers.pipelines.pipeline import read_pipeline
 from launchers.recipe.sizes import LADDER, read_size
+from launchers.studies.attempt import array_task
 from launchers.studies.laws import missing_forecasts, with_laws, write_forecasts
 from launchers.studies.request import read
 from launchers.studies.variables import read_with_variables
 from pvvae import config as codec
+from pvvae import formats
 from pvvae.errors import ConfigError
+from pvvae.files import write_json
 from pvvae.plan.compute import total_flops
 from pvvae.run.folder import read_config, read_metrics
 from pvvae.study.answerable import shortcomings
 from pvvae.study.design import store_design, stored_design
-from pvvae.study.outcomes import Outcome, RateChoice, read_outcomes
+from pvvae.study.outcomes import Outcome, RateChoice
 from pvvae.study.pages.joint_law import write_sizes
 from pvvae.study.pages.page import write_study_page
 from pvvae.study.scaling.joint_law import TrainingLaw
@@ -42,6 +45,7 @@ from tests.launchers.studies.waves import write_waves
 from tests.support.tiny import CONFIGS
 
 FILE = CONFIGS / "studies/scaling_law.yaml"
+FORMULA = "laws.VAE.rate_formula={width: -0.7, steps: -0.3}"
 ALL, PER_STEP = 827, 320
 UNITS = (2.8e6, 2000 * PER_STEP, 275)
 TRUTH = TrainingLaw((0.012, 0.008, 0.012, 0.002, 0.5, 0.45, 0.55, 0.3, 0.1), UNITS)
@@ -64,6 +68,11 @@ def shipped():
 def study(shipped, tmp_path):
     """The law of the VAE alone."""
     return replace(shipped.study, folder=str(tmp_path), designs=shipped.study.designs[:1])
+
+
+@pytest.fixture(scope="module")
+def with_formula():
+    return ask(FORMULA)
 
 
 def simulated(study, truth=TRUTH, *, noise=0.003, withheld=None):
@@ -271,21 +280,75 @@ def test_one_seed_and_an_unfinished_study_say_so(study):
     assert analysed(study, outcomes[:6])[1].startswith("There is no law yet: 1 of 30 runs")
 
 
-def test_a_rate_at_the_edge_is_named_once_with_a_key_of_the_users_file(study, tmp_path):
+@pytest.mark.parametrize(("design", "named"), [("with_formula", "VAE 160"), ("shipped", "VAE 64")])
+def test_a_rate_at_the_edge_is_named_once_with_a_key_of_the_users_file(
+    design, named, request, tmp_path
+):
+    study = request.getfixturevalue(design).study
+    study = replace(study, folder=str(tmp_path), designs=study.designs[:1])
     grid = {"measure": "psnr", "steps": 9, "rates": (1e-3, 2e-3, 4e-3), "scores": (1.0, 2.0, 3.0)}
     outcomes = []
     for one in simulated(study):
-        choice = RateChoice(rate=4e-3 if one.arm["model"] == "VAE 64" else 2e-3, **grid)
+        is_at_edge = design == "with_formula" or one.arm["model"] == named
+        choice = RateChoice(rate=4e-3 if is_at_edge else 2e-3, **grid)
         outcomes.append(replace(one, sweeps={"trunk": choice, "branch": choice}))
     write_study_page(study, outcomes, tmp_path)
     page = (tmp_path / "study.md").read_text()
     (warning,) = (line for line in page.splitlines() if line.startswith("- The best learning rate"))
-    assert "of VAE 64, 0.004, is the highest" in warning and warning.endswith("vae.optimizer.lr.")
+    assert f"of {named}, 0.004, is the highest" in warning and warning.endswith("vae.optimizer.lr.")
 
 
-def test_each_width_is_swept_at_its_full_length(shipped):
-    trunks = (cell.runs["trunk"] for cell in shipped.whole.cells)
+def test_without_the_formula_each_width_is_swept_at_its_full_length(shipped):
+    trunks = [cell.runs["trunk"] for cell in shipped.whole.cells]
     assert all(trunk.sweep.steps == trunk.plain["steps"] for trunk in trunks)
+    assert len({trunk.sweep for trunk in trunks}) == 8
+    assert {trunk.rate_times for trunk in trunks} == {1}
+
+
+def by_formula(width, steps):
+    return width**-0.7 * steps**-0.3
+
+
+def test_one_sweep_and_the_formula_give_every_run_its_rate(tmp_path):
+    words = (f"folder={tmp_path}", "laws.Latte=null", FORMULA)
+    asked = ask(*words, "laws.VAE.withheld_length=5")
+    (sweep,) = {cell.runs["trunk"].sweep for cell in asked.whole.cells}
+    swept = asked.whole.tasks[sweep.addresses[0]].plain
+    assert (swept["backbone"]["width"], swept["steps"]) == (160, 2000)
+    choice = RateChoice(rate=3e-3, measure="psnr", steps=2000, rates=(3e-3,), scores=(1.0,))
+    write_json(Path(sweep.file), asdict(choice) | formats.stamp())
+    asked = ask(*words, "laws.VAE.withheld_length=5")
+    asked = replace(asked, expansion=asked.whole)
+    for cell in (cell for cell in asked.whole.cells if cell.seed == 0):
+        trunk = cell.runs["trunk"].plain
+        times = by_formula(trunk["backbone"]["width"] / 160, trunk["steps"] / 2000)
+        for task in (cell.runs["trunk"], cell.runs["branch"]):
+            assert asked.command(task).sets["optimizer.lr"] == pytest.approx(3e-3 * times, rel=5e-3)
+    on_slurm = codec.read_yaml(array_task(asked, task).write_config())
+    assert on_slurm["optimizer"]["lr"] == pytest.approx(3e-3 * times, rel=5e-3) and times < 1
+
+    write_forecasts(asked.study, asked.whole.cells, simulated(asked.study))
+    assert (tmp_path / "forecast-vae.json").is_file()
+    outcomes = [replace(one, sweeps={"trunk": choice}) for one in after_its_test(asked.study)]
+    (advice,) = analysed(replace(asked.study, hours=(2.0,)), outcomes)[0].advice
+    advised = by_formula(advice.width / 160, advice.built_steps / 2000)
+    assert advice.rate == pytest.approx(3e-3 * advised, rel=5e-3)
+    page = write_study_page(asked.study, outcomes, tmp_path).read_text()
+    assert f">{on_slurm['optimizer']['lr']:g}<" in page and "is proportional to width^" in page
+
+
+def test_the_formula_leaves_the_sweep_of_an_earlier_stage_alone():
+    asked = ask(FORMULA.replace("VAE", "Latte"), "stages.tokenizer.sweep={times: [1, 2]}")
+    (tokenizer,) = (task for task in asked.whole.tasks.values() if task.stage == "tokenizer")
+    assert tokenizer.sweep is not None and tokenizer.rate_times == 1
+
+
+def test_without_a_sweep_the_formula_starts_from_the_rate_of_the_stage():
+    asked = ask("laws.Latte=null", "stages.vae.sweep=null", "vae.optimizer.lr=1e-3", FORMULA)
+    for cell in asked.whole.cells:
+        rate = 1e-3 * by_formula(cell.runs["trunk"].plain["backbone"]["width"] / 256, 1)
+        rates = [cell.runs[stage].plain["optimizer"]["lr"] for stage in ("trunk", "branch")]
+        assert rates == pytest.approx([rate] * 2, rel=5e-3)
 
 
 @pytest.mark.parametrize(("rate", "is_judged"), [(2e-3, True), (5e-4, False)])
@@ -372,6 +435,7 @@ def test_the_tiny_forecast_is_of_a_run_with_ten_times_the_flops():
         ("laws.VAE.stage=vea", "laws.VAE.stage: no stage is called 'vea'"),
         ("laws.VAE.withheld_width=1/2", "withheld_width: gives 128, and must exceed 160"),
         ("laws.VAE.withheld_length=0", "laws.VAE.withheld_length"),
+        ("laws.VAE.rate_formula={width: -1}", "laws.VAE.rate_formula.*steps"),
         ("vae.optimizer.schedule=cosine", "needs optimizer.schedule: cooldown"),
     ],
 )
@@ -398,7 +462,7 @@ SHORT = [
     *("vae.steps=10", "latte.steps=10", "latte.batch=4", "optimizer.warmup=2", "seeds=[0]"),
     *(f"stages.{stage}.sweep={{times: [0.5, 2]}}" for stage in ("vae", "latte")),
     *(f"laws.{name}.{key}" for name in ("VAE", "Latte") for key in GRID),
-    *("laws.Latte.withheld_length=2", "quick_sweeps=true"),
+    *("laws.Latte.withheld_length=2", "quick_sweeps=true", FORMULA),
 ]
 
 
@@ -428,12 +492,14 @@ def test_both_laws_forecast_and_then_run_their_withheld_runs(words, tmp_path, mo
     assert cli.main([*command, "withheld=true"]) == 0
     assert forecasts == {path: path.read_text() for path in forecasts}
     assert Path("study/study.md").read_text().count("result of 1 of 1 seeds") == 2
-    outcomes = read_outcomes(Path("study"))
+    study, outcomes, _ = stored_design(Path("study"))
+    assert not any(one.stale for one in outcomes)
     assert len(outcomes) == 2 * 5 * 2
     assert len({Path(one.runs["trunk"]) for one in outcomes} - begun) == 2  # the withheld ones
     for one in outcomes:
         branch, trunk = Path(one.runs["branch"]), Path(one.runs["trunk"])
-        assert read_config(branch)["optimizer"]["lr"] == one.sweeps["trunk"].rate
+        rate = one.sweeps["trunk"].rate * study.rate_times(one.arm, "branch")
+        assert read_config(branch)["optimizer"]["lr"] == pytest.approx(rate, rel=5e-3)
         assert one.data["tokens"] == one.data["steps"] * 20 * (2 if "pca" in one.values else 4)
         if one.arm["steps"] == ("20" if one.arm["model"] == "Latte 256" else "10"):
             last = (read_metrics(run, "held_out")[-1]["score"] for run in (branch, trunk))
@@ -444,6 +510,7 @@ def test_both_laws_forecast_and_then_run_their_withheld_runs(words, tmp_path, mo
             assert forecast["videos"] == one.data["videos"]
 
 
-def test_the_stored_design_of_a_law_is_its_study(study, tmp_path):
+def test_the_stored_design_of_a_law_is_its_study(with_formula, tmp_path):
+    study = replace(with_formula.study, folder=str(tmp_path))
     store_design(study, [], command="again")
     assert stored_design(tmp_path) == (study, [], "again")
