@@ -46,7 +46,8 @@ TABLE7_DROID = RESULTS / "table7-droid"
 SKY = RESULTS / "prediction-sky"
 """A study whose page also has the figures of independent checks."""
 SKY_DECODERS = RESULTS / "decoder-sky"
-"""A study that still lacks seeds, and so gives no answer."""
+SKY_CONTROL = SKY_DECODERS / "control"
+"""A study with a null result, and its positive control."""
 OURS = "Our recipe"
 OUR_SKY, OUR_BALLS = RESULTS / "recipe-sky", RESULTS / "recipe-balls"
 """Two tests of recipe=learnable, which share a page."""
@@ -88,7 +89,12 @@ def test_a_page_is_made_from_the_committed_outcomes(folder: Path, tmp_path: Path
 
 
 @pytest.mark.parametrize(
-    ("folder", "says"), [(SKY, "needs 42% fewer steps"), (SKY_DECODERS, "Only 6 of 10 runs")]
+    ("folder", "says"),
+    [
+        (SKY, "needs 42% fewer steps"),
+        (SKY_DECODERS, "the change is 0% (95% interval: −31% to 44%)"),
+        (SKY_CONTROL, "raises the track distance by 55%"),
+    ],
 )
 def test_a_study_of_flying_objects_gives_its_page_without_the_videos(folder, says, tmp_path):
     assert cli.main(["study", str(folder / "study.yaml"), "--report", "--out", str(tmp_path)]) == 0
@@ -134,12 +140,15 @@ def test_the_predictions_and_probes_of_flying_objects_have_the_stored_figures():
 
 
 def test_the_fresh_decoders_of_flying_objects_have_the_stored_figures():
+    text = (SKY / "README.md").read_text()
+    for row, folder in ((PAPER, SKY_DECODERS), ("Recoded control", SKY_CONTROL)):
+        steps = log_ratios_of_steps(row, BASELINE, "tracks", 1, folder)
+        final = np.log(by_seed(row, "tracks", folder) / by_seed(BASELINE, "tracks", folder))
+        cells = [in_percent(100 * np.expm1(with_interval(one))) for one in (steps, final)]
+        assert f"| {row} | {len(steps)} | {' | '.join(cells)} |" in text
     for row in (BASELINE, PAPER):
-        cells = [
-            ", ".join(f"{one:.{places}f}" for one in by_seed(row, name, SKY_DECODERS))
-            for name, places in (("tracks", 2), ("psnr", 1))
-        ]
-        assert f"| {' | '.join((row, *cells))} |" in (SKY / "README.md").read_text()
+        means = (by_seed(row, one, SKY_DECODERS).mean() for one in ("tracks", "floor", "psnr"))
+        assert "| {} | {:.2f} | {:.2f} | {:.1f} |".format(row, *means) in text
 
 
 def recipe_rows(folder, measure, others):
@@ -240,7 +249,7 @@ def log_ratios_of_steps(row, against, measure, sign, study):
         reached = min(error for _, error in own) <= baseline[-1][1]
         target = (baseline if reached else own)[-1][1]
         paired.append(np.log(first_crossing(own, target) / first_crossing(baseline, target)))
-    assert len(paired) == 5
+    assert len(paired) == (3 if study == SKY_CONTROL else 5)
     return np.array(paired)
 
 
