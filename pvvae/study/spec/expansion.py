@@ -399,7 +399,7 @@ class _Expander:
         modules = self._modules_of(stage, sets)
         content = [stage, text, drawn, needs, *(sweep[0].identity if sweep[0] else ()), *modules]
         times = self._study.rate_times(arm, stage) if sweep[0] else 1.0
-        content += [times] * (times != 1)
+        content += [repr(times)] * (times != 1)
         address = _digest([*content, *self._code(stage, sets, _digest(content))])
         if address not in self._tasks:
             labels = {f for a in needs.values() for f in self._labels[a]} | own.keys()
