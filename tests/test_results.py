@@ -53,10 +53,12 @@ OUR_SKY, OUR_BALLS = RESULTS / "recipe-sky", RESULTS / "recipe-balls"
 """Two tests of recipe=learnable, which share a page."""
 RATES = RESULTS / "rate-formula"
 """Sweeps with one seed and no claims."""
+SCALING = RESULTS / "scaling-balls"
+"""A study with a curve for each network, and no claims."""
 STUDIES = sorted(
     {path.parent for path in RESULTS.glob("*/outcomes")}
     - {RECIPE, PREDICTION, DECODERS, PLUS, PLUS_BALLS, FIGURE5, *TABLES, LAYOUT}
-    - {TABLE7, TABLE7_DROID, SKY, SKY_DECODERS, OUR_SKY, OUR_BALLS, RATES}
+    - {TABLE7, TABLE7_DROID, SKY, SKY_DECODERS, OUR_SKY, OUR_BALLS, RATES, SCALING}
 )
 PAGES = sorted(RESULTS.rglob("*.md"))
 SECTIONS = [
