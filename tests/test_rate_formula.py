@@ -1,12 +1,15 @@
 """The fit of a learning rate's formula finds the exponents that were planted in sweeps."""
 
 import itertools
+from pathlib import Path
 
 import numpy as np
 import pytest
+import yaml
 
-from tools.fit_rate_formula import fit
+from tools.fit_rate_formula import fit, sweeps
 
+STORED = Path(__file__).parents[1] / "docs/results/rate-formula"
 SETTINGS = list(itertools.product((32, 128), (2, 8, 32), (300, 4800)))
 EXPONENTS = (-0.8, 0.4, -0.3)
 
@@ -15,7 +18,7 @@ def planted(setting):
     return 2.0 * float(np.prod(np.power(setting, EXPONENTS)))
 
 
-def sweeps(noise=0.0, seed=0, curvature=0.1):
+def simulated(noise=0.0, seed=0, curvature=0.1):
     """Five rates for each setting, whose middle is only near the best one."""
     draw, swept = np.random.default_rng(seed), {}
     for setting in SETTINGS:
@@ -27,14 +30,14 @@ def sweeps(noise=0.0, seed=0, curvature=0.1):
 
 
 def test_the_formula_reaches_beyond_its_settings():
-    formula = fit(sweeps())
+    formula = fit(simulated())
     assert formula.exponents == pytest.approx(EXPONENTS)
     assert formula.cost_of_doubling == pytest.approx(0.1 * np.log(2) ** 2)
     assert formula.rate((2048, 128, 50_000)) == pytest.approx(planted((2048, 128, 50_000)))
 
 
 def test_the_intervals_cover_the_planted_exponents_at_their_level():
-    fits = [fit(sweeps(0.05, seed)) for seed in range(400)]
+    fits = [fit(simulated(0.05, seed)) for seed in range(400)]
     covered = [np.abs(np.subtract(one.exponents, EXPONENTS)) <= one.reaches for one in fits]
     assert np.mean(covered) == pytest.approx(0.95, abs=0.02)
     assert np.mean([one.scatter for one in fits]) == pytest.approx(0.05, rel=0.05)
@@ -42,4 +45,23 @@ def test_the_intervals_cover_the_planted_exponents_at_their_level():
 
 def test_scores_without_a_top_give_no_formula():
     with pytest.raises(ValueError, match="no top"):
-        fit(sweeps(curvature=-0.1))
+        fit(simulated(curvature=-0.1))
+
+
+def test_the_page_has_the_formula_of_the_stored_sweeps():
+    formula = fit(sweeps(STORED)["Muon"])
+    powers = zip(formula.exponents, formula.reaches, strict=True)
+    cells = [f"{one:.2f} [{one - reach:.2f}, {one + reach:.2f}]" for one, reach in powers]
+    row = f"| Muon | {formula.at_centre:.3g} | {' | '.join(cells)} |"
+    assert row.replace("-", "\N{MINUS SIGN}") in (STORED / "README.md").read_text()
+
+
+@pytest.mark.parametrize(
+    ("name", "setting"),
+    [("transformer", (192, 8, 9600)), ("cnn", (128, 16, 1500)), ("latte", (96, 48, 2000))],
+)
+def test_the_formula_is_tested_at_its_own_rates(name, setting):
+    rows = yaml.safe_load((STORED / name / "study.yaml").read_text())["factors"]["rate"]
+    (sets,) = rows["Formula"].values()
+    rate = fit(sweeps(STORED)["Muon"]).rate(setting)
+    assert sets["optimizer.lr"] == pytest.approx(rate, rel=5e-3)
