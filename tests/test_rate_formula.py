@@ -7,6 +7,7 @@ import numpy as np
 import pytest
 import yaml
 
+from pvvae.study.outcomes import read_outcomes
 from tools.fit_rate_formula import fit, sweeps
 
 STORED = Path(__file__).parents[1] / "docs/results/rate-formula"
@@ -65,3 +66,14 @@ def test_the_formula_is_tested_at_its_own_rates(name, setting):
     (sets,) = rows["Formula"].values()
     rate = fit(sweeps(STORED)["Muon"]).rate(setting)
     assert sets["optimizer.lr"] == pytest.approx(rate, rel=5e-3)
+
+
+def test_the_page_has_what_the_formula_costs_latte():
+    outcomes = read_outcomes(STORED / "latte")
+    formula, auto = (
+        np.mean([one.values["flow"] for one in outcomes if one.arm["rate"] == row])
+        for row in ("Formula", "Width alone")
+    )
+    text = (STORED / "README.md").read_text()
+    assert f"{formula:.3f}, against {auto:.3f}" in text
+    assert f"{formula / auto - 1:.1%} higher" in text
