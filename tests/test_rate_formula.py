@@ -5,8 +5,11 @@ from pathlib import Path
 
 import numpy as np
 import pytest
+import torch
 import yaml
 
+from pvvae.denoiser.rectified_flow import flow_loss, interpolate, velocity
+from pvvae.denoiser.trainer import VALIDATION_TIMES
 from pvvae.study.outcomes import read_outcomes
 from tools.fit_rate_formula import fit, sweeps
 
@@ -77,3 +80,12 @@ def test_the_page_has_what_the_formula_costs_latte():
     text = (STORED / "README.md").read_text()
     assert f"{formula:.3f}, against {auto:.3f}" in text
     assert f"{formula / auto - 1:.1%} higher" in text
+
+
+def test_the_page_has_the_flow_loss_of_the_trivial_predictor():
+    time = torch.tensor(VALIDATION_TIMES)
+    x, noise = torch.randn(2, len(time), 1_000_000, generator=torch.Generator().manual_seed(0))
+    noisy = interpolate(x, noise, time)
+    factors = (noisy * velocity(x, noise)).mean(1, True) / noisy.square().mean(1, True)
+    loss = flow_loss(factors * noisy, x, noise).mean()
+    assert f"Its loss of {loss:.2f} " in (STORED / "README.md").read_text()
