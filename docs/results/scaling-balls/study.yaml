@@ -12,7 +12,7 @@ variables:
   size: mini
   latent: t4s16c8
   networks: [cnn, vit, docs/results/table7-balls/causal.yaml]
-  subsets: [32, 128, 512, 2048]
+  subsets: [32, 128, 512, 2048, 8192]
   forecast: 8192
 seeds: [0, 1, 2]
 stages:
