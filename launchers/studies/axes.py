@@ -28,7 +28,7 @@ from pvvae.study.outcomes import Arm, size_name
 from pvvae.study.scaling.power_law import APART, has_enough_sizes
 from pvvae.study.scaling.power_law_analysis import FEWEST
 from pvvae.study.spec.entries import BASELINE, FLOPS, VIDEOS, ClaimEntry
-from pvvae.study.spec.removal import is_users
+from pvvae.study.spec.removal import is_users, with_users_keys
 from pvvae.study.spec.sections import MergedStudy
 from pvvae.study.spec.study import DeclaredStudy, Study, read_study
 from pvvae.study.wording import millions, named
@@ -66,7 +66,8 @@ def with_axes(
         ConfigError: for a wrong value, or variables that do not combine.
     """
     given = {name for name, value in variables.items() if value is not None}
-    is_scaling = study.answer.kind == "scaling" and FACTOR not in study.factors
+    adds_keys = "networks" in given and study.answer.by != FACTOR
+    is_scaling = study.answer.kind == "scaling" and (adds_keys or FACTOR not in study.factors)
     combines = {"networks", SUBSETS, PARAMETERS} <= variables.keys()
     combines = combines and (is_scaling or (FACTOR in study.factors and not sizing(study)))
     asking = {"networks", "equal", PARAMETERS} if is_scaling else {SUBSETS, PARAMETERS}
@@ -74,7 +75,7 @@ def with_axes(
     if not (combines and given & asking):
         if combines and not is_scaling and (idle := sorted(given & {FORECAST, LATTE_VIDEOS})):
             raise ConfigError(f'{idle[0]}: needs several sizes; add "{SUBSETS}=[8, 32, 128]"')
-        return with_networks(with_subsets(study, variables), variables, merged, flaws)
+        return with_networks(with_subsets(study, variables, merged), variables, merged, flaws)
     _check(given, variables, backbone)
     default = ["cnn", "vit"]
     if is_scaling:
@@ -86,9 +87,9 @@ def with_axes(
     study = with_networks(study, {**variables, "networks": networks}, merged, flaws)
     study = _with_curves(study, merged, borrows=not is_scaling)
     if PARAMETERS in given:
-        study = _over_parameters(study, variables)
+        study = _over_parameters(study, variables, merged)
     else:
-        study = _over_videos(with_subsets(study, variables))
+        study = _over_videos(with_subsets(study, variables, merged))
     return _described(study, merged)
 
 
@@ -164,7 +165,7 @@ def _with_curves(study: DeclaredStudy, merged: MergedStudy, *, borrows: bool) ->
         study = replace(
             study,
             stages=stages,
-            factors=study.factors | {VIDEOS: ours.factors[VIDEOS]},
+            factors=study.factors | {VIDEOS: ours.factors[VIDEOS] | study.factors.get(VIDEOS, {})},
             measures={ours.answer.y: ours.measures[ours.answer.y]} | study.measures,
             answer=replace(ours.answer, y=y),
         )
@@ -204,7 +205,9 @@ def _over_videos(study: DeclaredStudy) -> DeclaredStudy:
     return replace(study, stages=study.stages | stages, factors=study.factors | {factor: rows})
 
 
-def _over_parameters(study: DeclaredStudy, variables: Mapping[str, Any]) -> DeclaredStudy:
+def _over_parameters(
+    study: DeclaredStudy, variables: Mapping[str, Any], merged: MergedStudy
+) -> DeclaredStudy:
     """Put the numbers of parameters in the place of the subsets."""
     factor, stage = sizing(study) or (VIDEOS, "")
     study, _ = on_all_videos(study, stage)
@@ -214,6 +217,7 @@ def _over_parameters(study: DeclaredStudy, variables: Mapping[str, Any]) -> Decl
         millions(count): {name: {PARAMETERS: count} for name in stages}
         for count in _counts(PARAMETERS, variables[PARAMETERS])
     }
+    rows = with_users_keys(rows, study, merged, PARAMETERS)
     answer = replace(study.answer, x=PARAMETERS)
     if variables.get(FORECAST) is not None:
         answer = replace(answer, forecast=tuple(map(float, _counts(FORECAST, variables[FORECAST]))))

@@ -17,7 +17,7 @@ from pvvae.config.overrides import dotted
 from pvvae.config.sources import SHIPPED_CONFIGS, config_files, find_config
 from pvvae.errors import ConfigError, prefixed, quoted
 from pvvae.study.spec.entries import ClaimEntry, MeasureEntry, Sets, references
-from pvvae.study.spec.removal import is_users, without_measures, without_sweeps
+from pvvae.study.spec.removal import is_users, with_users_keys, without_measures, without_sweeps
 from pvvae.study.spec.sections import MergedStudy
 from pvvae.study.spec.study import DeclaredStudy, with_rows
 from stages import program
@@ -122,8 +122,15 @@ def _with_rows(
         for claim in {claim.measure: claim for claim in study.claims}.values()
     ]
     is_own = is_users(merged, "claims")
-    mine = study.factors[FACTOR].items()
-    rows |= {label: sets for label, sets in mine if is_users(merged, "factors", FACTOR, label)}
+    rows = with_users_keys(rows, study, merged, FACTOR)
+    for label, changes in study.factors[FACTOR].items():
+        if label not in rows and is_users(merged, "factors", FACTOR, label):
+            if label in trained.values():
+                raise ConfigError(
+                    f"{label} is a trained model, so factors.{FACTOR} cannot give it keys; remove "
+                    "that row, or rename it"
+                )
+            rows[label] = changes
     study = with_rows(study if is_own else replace(study, claims=()), FACTOR, rows, renamed={})
     return replace(
         study,

@@ -20,6 +20,8 @@ from pvvae.data.shards.subset import parse_fraction
 from pvvae.errors import ConfigError, quoted
 from pvvae.study.scaling.power_law_analysis import FEWEST
 from pvvae.study.spec.entries import Sets
+from pvvae.study.spec.removal import with_users_keys
+from pvvae.study.spec.sections import MergedStudy
 from pvvae.study.spec.study import DeclaredStudy, Study, with_rows
 
 SUBSETS, FORECAST, LATTE_VIDEOS = "subsets", "forecast", "latte_videos"
@@ -35,7 +37,9 @@ Amount = int | Fraction
 # --- The variables
 
 
-def with_subsets(study: DeclaredStudy, variables: Mapping[str, Any]) -> DeclaredStudy:
+def with_subsets(
+    study: DeclaredStudy, variables: Mapping[str, Any], merged: MergedStudy
+) -> DeclaredStudy:
     """Apply ``subsets``, ``forecast`` and ``latte_videos`` to a study that compares subsets.
 
     Raises:
@@ -44,7 +48,7 @@ def with_subsets(study: DeclaredStudy, variables: Mapping[str, Any]) -> Declared
     if (place := sizing(study)) is None:
         return study
     if variables.get(SUBSETS) is not None:
-        study = _with_rows(study, *place, _amounts(variables[SUBSETS]))
+        study = _with_rows(study, *place, _amounts(variables[SUBSETS]), merged)
     if variables.get(FORECAST) is not None and study.answer.kind == "scaling":
         answer = replace(study.answer, forecast=_forecast_sizes(variables[FORECAST]))
         study = replace(study, answer=answer)
@@ -129,7 +133,7 @@ def _taking(study: DeclaredStudy, stage: str) -> dict[str, Sets]:
 
 
 def _with_rows(
-    study: DeclaredStudy, factor: str, stage: str, amounts: list[Amount]
+    study: DeclaredStudy, factor: str, stage: str, amounts: list[Amount], merged: MergedStudy
 ) -> DeclaredStudy:
     """Give the factor one value for each amount. The largest is the default baseline."""
     # All videos are read without a subset, so that the runs of pipelines and studies are reused.
@@ -140,6 +144,7 @@ def _with_rows(
         label = _label(amount)
         size = {COUNT: amount} if isinstance(amount, int) else {FRACTION: label}
         rows[label] = whole if label == ALL else {stage: size}
+    rows = with_users_keys(rows, study, merged, factor)
 
     former = study.factors[factor]
     whole_rows = (n for n, sets in former.items() if str(sets.get(stage, {}).get(FRACTION)) == "1")

@@ -193,3 +193,15 @@ def is_users(merged: MergedStudy, *keys: Any) -> bool:
     """Whether a file of the user's, or the command line, gives a study's key a value."""
     mine = (part for part in merged.parts if part.author == "user")
     return any(found_at(part.sets, keys) not in (None, ABSENT) for part in mine)
+
+
+def with_users_keys(
+    rows: Mapping[str, dict[str, Sets]], study: DeclaredStudy, merged: MergedStudy, factor: str
+) -> dict[str, dict[str, Sets]]:
+    """The rows that a variable has made, with the keys that the user gives rows of those names."""
+    found = dict(rows)
+    for label, changes in study.factors.get(factor, {}).items():
+        if label in rows and is_users(merged, "factors", factor, label):
+            made = rows[label]
+            found[label] = made | {name: made.get(name, {}) | own for name, own in changes.items()}
+    return found

@@ -172,3 +172,48 @@ def test_a_size_that_is_added_trains_alone_and_tests_each_networks_forecast():
     assert study(*words, "subsets=[1, 2, 4, 8]").count(", which was ") == 2
     assert before.items() < written(folder).items() and len(written(folder)) == len(before) + 4
     assert sorted(one.data["videos"] for one in read_outcomes(folder)) == [1, 1, 2, 2, 4, 4, 8, 8]
+
+
+def ask_with_rows(factors, *words, file):
+    Path("own.yaml").write_text(f"extends: {CONFIGS}/studies/{file}.yaml\nfactors: {factors}")
+    words = ["videos=toy:balls", "size=mini", "sweep=false", *words]
+    return read(Path("own.yaml"), words, seeds=[0], only=None)
+
+
+@pytest.mark.parametrize("file", FILES)
+@pytest.mark.parametrize(
+    ("axis", "factor", "label"),
+    [
+        (SUBSETS, "backbone", "vit"),
+        (SUBSETS, "backbone", "mine"),
+        (SUBSETS, "videos", "32 videos"),
+        (SIZES, "backbone", "vit"),
+        (SIZES, "parameters", "1M"),
+    ],
+)
+def test_a_key_for_a_row_that_a_variable_makes_changes_only_itself(axis, factor, label, file):
+    row = f"{{{factor}: {{{label}: {{vae: {{optimizer.lr: 0.0123}}}}}}}}"
+    before = cells(ask(BOTH, axis, "sweep=false", file=file))
+    after = cells(ask_with_rows(row, BOTH, axis, file=file))
+    assert list(after) == list(before)
+    for name, cell in after.items():
+        plain = before[name].runs["vae"].plain
+        if cell.arm[factor] == label:
+            plain = plain | {"optimizer": plain["optimizer"] | {"lr": 0.0123}}
+        assert cell.runs["vae"].plain == plain
+        assert cell.runs["images"].address == before[name].runs["images"].address
+
+
+@pytest.mark.parametrize("keys", ["{backbone.heads: 2}", "{backbone: {heads: 2}}"])
+def test_a_rows_key_adds_to_those_of_its_networks_file(keys):
+    Path("causal.yaml").write_text("backbone: {name: vit, attention: block_causal, heads: 4}")
+    row = f"{{backbone: {{causal: {{images: {keys}, vae: {keys}}}}}}}"
+    rows = cells(ask_with_rows(row, "networks=[vit, causal.yaml]", file="backbones"))
+    vit, causal = (rows[name].runs["vae"].plain["backbone"] for name in ("vit", "causal"))
+    assert causal == vit | {"attention": "block_causal", "heads": 2}
+
+
+def test_keys_for_a_trained_model_are_refused_instead_of_training_a_row_of_its_name():
+    row = "{backbone: {wan2.2: {rebuilt: {num: 8}}}}"
+    with pytest.raises(ConfigError, match=r"wan2\.2 is a trained model, so factors\.backbone"):
+        ask_with_rows(row, "networks=[vit, wan2.2]", file="backbones")
