@@ -141,12 +141,13 @@ def gap_verdict(gain: Gain, measure: Measure) -> str:
     before, after = (way * np.sign(one.change) * one.seen for one in (first, last))
     if before < 0 < after:
         return "closes and reverses"
-    if before < 0 and not after and last.interval:
-        left = max(-way * _step(end, last) for end in last.interval)
-        return "closes" if left <= CLOSED * abs(_step(first.change, first)) else "shrinks"
-    if min(before, after) < 0:
+    start, end = _step(first.change, first), _step(last.change, last)
+    if min(before, after) < 0 and abs(end) < abs(start):  # an unclear end may still be far from 0
+        if not after and last.interval:
+            left = max(-way * _step(limit, last) for limit in last.interval)
+            return "closes" if left <= CLOSED * abs(start) else "shrinks"
         return "shrinks"
-    if after > 0 and -way * _step(first.change, first) <= CLOSED * abs(_step(last.change, last)):
+    if after > 0 and -way * start <= CLOSED * abs(end):
         return "grows"
     gaining = gain.curve if (way > 0) == measure.higher_is_better else gain.against
     return f"shifts in favour of {named(gaining)}"
@@ -205,7 +206,8 @@ def _side(effect: Effect, measure: Measure) -> str:
 
 def _turn(gain: Gain, measure: Measure) -> str:
     """A sentence if the gap at a size in between clearly lies beyond those at both ends."""
-    ends = [end for one in (gain.effects[0], gain.effects[-1]) for end in one.interval or ()]
+    first, last = gain.effects[0].interval, gain.effects[-1].interval
+    ends = [*first, *last] if first and last else []
     turns = [
         (max(min(ends) - one.interval[1], one.interval[0] - max(ends)), size, _side(one, measure))
         for size, one in zip(gain.sizes, gain.effects, strict=True)

@@ -81,6 +81,18 @@ def test_a_gap_that_turns_between_the_ends_is_not_hidden():
     assert "The gap turns in between, at 20" in first and first.endswith("higher with 128.")
 
 
+@pytest.mark.parametrize("last", [{0: 1.0}, {0: 1.3, 1: 0.7}])
+def test_a_wide_gap_that_few_seeds_have_measured_neither_shrinks_nor_turns(last):
+    outcomes = [
+        replace(one, values={"gfvd": one.values["gfvd"] * last[one.seed]}) if is_last else one
+        for one in trained(design(), {"mine": (0.7, 1.5, 3.5, 3.5)})
+        if not (is_last := one.arm == {"backbone": "mine", "videos": "512"}) or one.seed in last
+    ]
+    first = analyse(design(), outcomes).opening[0]
+    assert first.startswith("The gap between mine and vit shifts in favour of vit with the data")
+    assert "turns" not in first
+
+
 @pytest.mark.parametrize(
     ("seeds", "words"),
     [((0, 1, 2), "These runs cannot tell whether"), ((0,), "One seed cannot say whether")],
