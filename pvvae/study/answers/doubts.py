@@ -104,8 +104,9 @@ def qualified(
     """
     controls = [one for one in claims if one.claim.expected not in (None, one.verdict)]
     blind = {one.measure.stage for one in controls}
-    is_waiting = bool(controls) and all(one.verdict == "open" and one.gaps for one in controls)
-    fault = "has not finished" if is_waiting else "has failed"
+    fault = "has failed"
+    if controls and all(one.verdict == "open" for one in controls):
+        fault = "has not finished" if any(one.gaps for one in controls) else "has no interval"
 
     def judged(answered: Answered) -> Answered:
         claim, measure = answered.claim, answered.measure
@@ -132,6 +133,8 @@ def _unconfirmed(control: Answered) -> str:
         return f"its positive control has not finished ({'; '.join(control.gaps)})"
     subject = control.claim.subject
     found = control.sentence.removesuffix(".").replace(capitalised(subject), subject, 1)
+    if control.verdict == "open":
+        return f"its positive control is undecided ({found})"
     return f"its positive control should have come out {control.claim.expected}, but {found}"
 
 

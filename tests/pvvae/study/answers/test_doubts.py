@@ -97,6 +97,15 @@ def test_a_control_that_has_not_finished_is_not_said_to_have_failed():
     assert "since a control has not finished" in said and "has failed" not in said
 
 
+def test_a_control_with_one_seed_is_not_said_to_have_failed():
+    analysis = analyse(replace(STUDY, seeds=(0,)), [one for one in outcomes() if one.seed == 0])
+    assert analysis.opening[0].startswith(
+        "This study cannot tell: its positive control is undecided (the defect lowers the motion"
+    )
+    assert analysis.claims[0].verdict == "open"
+    assert analysis.claims[0].sentence.endswith("since a control has no interval.")
+
+
 def test_a_further_measure_that_was_not_learned_leaves_only_its_own_claim_open():
     analysis = analyse(STUDY, outcomes(gfvd_start=300.0))
     assert [claim.verdict for claim in analysis.claims] == ["better", "open", "worse"]
