@@ -10,6 +10,7 @@ from typing import Any
 import numpy as np
 
 from pvvae.evaluate.timing.rounds import in_words
+from pvvae.metrics.results import is_fvd
 from pvvae.report.tables.formats import csv_table
 from pvvae.report.tables.grid import ABSENT, Footnotes, Grid, GridCell, Line, line_of
 from pvvae.study.analysis import Analysis, measured_controls
@@ -171,6 +172,10 @@ def _about_networks(analysis: Analysis) -> str:
         said.append("The rows or seeds were not all scored on the same clips.")
     elif sets and "" not in sets:
         said.append(f"All rows and seeds are scored on the same {sets.pop().partition(';')[0]}.")
+    study = analysis.study
+    stages = (study.stages[one.stage] for one in _opening_measures(analysis) if is_fvd(one.value))
+    if sides := sorted({str(side) for one in stages if (side := one.set.get("fvd_side"))}):
+        said.append(f"FVD sees frames of {listed(sides)} pixels, and published values use 224.")
     return " ".join(said)
 
 

@@ -109,6 +109,15 @@ def test_the_first_table_is_a_papers_with_references_below_and_artefacts_further
     assert analysis.whole and not analysis.foreign and len(analysis.claims) == 1
 
 
+def test_the_table_says_if_its_fvd_is_not_the_published_one():
+    small = StageEntry(config="rebuilt.yaml", set={"vae": "x", "fvd_side": 64})
+    usual, reduced = (
+        means_grid(analyse(study, outcomes())).remarks[-1]
+        for study in (STUDY, replace(STUDY, stages=STUDY.stages | {"rebuilt": small}))
+    )
+    assert reduced == f"{usual} FVD sees frames of 64 pixels, and published values use 224."
+
+
 def test_each_subset_has_the_pca_that_was_fitted_to_it():
     study = replace(STUDY, factors=labels(backbone=("cnn", MINE), videos=("8", "32")), claims=())
     found = [
