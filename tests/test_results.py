@@ -43,6 +43,8 @@ TABLE7 = RESULTS / "table7-balls"
 """A study whose section also has measurements of speed."""
 TABLE7_DROID = RESULTS / "table7-droid"
 """A study whose positive control gets a tenth of the other rows' FLOPs."""
+REBUILT = RESULTS / "comparison-droid"
+"""The same comparison with pictures, of which only some runs are stored."""
 SKY = RESULTS / "prediction-sky"
 """A study whose page also has the figures of independent checks."""
 SKY_DECODERS = RESULTS / "decoder-sky"
@@ -58,7 +60,7 @@ SCALING = RESULTS / "scaling-balls"
 STUDIES = sorted(
     {path.parent for path in RESULTS.glob("*/outcomes")}
     - {RECIPE, PREDICTION, DECODERS, PLUS, PLUS_BALLS, FIGURE5, *TABLES, LAYOUT}
-    - {TABLE7, TABLE7_DROID, SKY, SKY_DECODERS, OUR_SKY, OUR_BALLS, RATES, SCALING}
+    - {TABLE7, TABLE7_DROID, REBUILT, SKY, SKY_DECODERS, OUR_SKY, OUR_BALLS, RATES, SCALING}
 )
 PAGES = sorted(RESULTS.rglob("*.md"))
 SECTIONS = [
