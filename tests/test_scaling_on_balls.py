@@ -17,7 +17,7 @@ FOLDER = ROOT / "docs/results/scaling-balls"
 PAGE = (FOLDER / "README.md").read_text().replace("−", "-")
 OUTCOMES = sorted(read_outcomes(FOLDER), key=lambda outcome: outcome.seed)
 NETWORKS = {"cnn": "CNN", "vit": "Transformer", "causal": "With causal attention"}
-FITTED = (32, 128, 512, 2048)
+FITTED, WITHHELD = (32, 128, 512, 2048), 8192
 
 
 def by_seed(network, clips, measure):
@@ -27,13 +27,13 @@ def by_seed(network, clips, measure):
     return np.array(values)
 
 
-@pytest.mark.parametrize("clips", FITTED)
+@pytest.mark.parametrize("clips", [*FITTED, WITHHELD])
 def test_the_table_has_the_stored_means(clips):
     columns = [*(by_seed(one, clips, "psnr") for one in NETWORKS), by_seed("cnn", clips, "pca")]
     assert f"| {clips:,} | {' | '.join(f'{one.mean():.2f}' for one in columns)} |" in PAGE
 
 
-@pytest.mark.parametrize("clips", [32, 2048])
+@pytest.mark.parametrize("clips", [32, WITHHELD])
 def test_the_gap_is_paired_by_seed(clips):
     gap = by_seed("vit", clips, "psnr") - by_seed("cnn", clips, "psnr")
     low, high = stats.ttest_1samp(gap, 0).confidence_interval()
@@ -51,7 +51,12 @@ def test_a_forecast_is_the_stored_one_and_saw_no_withheld_run(network):
     losses = np.concatenate([by_seed(network, clips, "mse") for clips in FITTED])
     assert [run["loss"] for run in stored["fitted"]] == list(losses)
     forecast = "{value:.5f} [{low:.5f}, {high:.5f}]".format(**stored["loss"])
-    assert f"| {NETWORKS[network]} | {forecast} | {losses[-3:].mean():.5f} |" in PAGE
+    measured = by_seed(network, WITHHELD, "mse").mean()
+    errors = np.array([stored["loss"]["value"], losses[-3:].mean()]) / measured - 1
+    cells = "{} | {} | {:.5f} | {:.1%} | {:.1%}".format(
+        NETWORKS[network], forecast, measured, *errors
+    )
+    assert f"| {cells} |" in PAGE and abs(errors[0]) < 0.03
 
 
 def test_the_floor_lies_between_the_cnn_and_the_transformers():
