@@ -172,7 +172,7 @@ def _with_curves(study: DeclaredStudy, merged: MergedStudy, *, borrows: bool) ->
     first, *others = rows = dict(study.factors[FACTOR])
     # At every size, the first network takes its own steps and so sets the budget of the others.
     free = (name for name, entry in study.stages.items() if entry.flops == BASELINE)
-    rows[first] = rows[first] | {name: rows[first].get(name, {}) | {FLOPS: None} for name in free}
+    rows[first] = rows[first] | {name: {FLOPS: None} | rows[first].get(name, {}) for name in free}
     claims = study.claims
     if not is_users(merged, "claims"):
         measures = dict.fromkeys((study.answer.y, *(claim.measure for claim in claims)))

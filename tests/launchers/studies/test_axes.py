@@ -217,3 +217,9 @@ def test_keys_for_a_trained_model_are_refused_instead_of_training_a_row_of_its_n
     row = "{backbone: {wan2.2: {rebuilt: {num: 8}}}}"
     with pytest.raises(ConfigError, match=r"wan2\.2 is a trained model, so factors\.backbone"):
         ask_with_rows(row, "networks=[vit, wan2.2]", file="backbones")
+
+
+def test_the_first_networks_own_budget_holds_along_an_axis_and_for_the_others():
+    asked = ask_with_rows("{backbone: {vit: {vae: {flops: 1e9}}}}", BOTH, SUBSETS, file="data_size")
+    flops = [asked.flops(arm, "vae") for arm in asked.study.arms]
+    assert flops == pytest.approx([1e9] * 6, rel=0.01)
